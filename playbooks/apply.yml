@@ -6,18 +6,18 @@
 #
 # Variables: those of plan.yml, and
 #
-#   nodenet_strict                  demand a plan, a probe and a guard; refuse hosts that are not Nodes, and dropped or
-#                                   rejected connections that the plan did not show; refuse any misspelled variable, and
-#                                   not only those that protect the window (default false)
+#   nodenet_strict                  demand a plan, a probe and a guard; refuse hosts that are not Nodes, and losses that
+#                                   the plan did not show; refuse any misspelled variable, and not only those that
+#                                   protect the window (default false)
 #   nodenet_plan                    path of a plan.json. If anything has changed since this plan, the run fails before
 #                                   it changes a node. Without it, apply writes whatever the cluster requires
 #   nodenet_current_endpoints       read the endpoints again before each batch. They may differ from those of the plan,
 #                                   which must be made with this variable, too (default false)
 #   nodenet_planned_input           apply the cluster file of the plan, even if the cluster has changed since (default
 #                                   false)
-#   nodenet_refuse                  effects on connections that this run must not have, such as [dropped,
-#                                   unmasqueraded]. A node with such changes keeps its old rules. See docs/plans.md.
-#                                   It adds to node_refuse and kube_nat_refuse
+#   nodenet_refuse                  effects on connections that this run must not have, such as [losses]. A node with
+#                                   such changes keeps its old rules. See docs/plans.md. It adds to node_refuse and
+#                                   kube_nat_refuse
 #   nodenet_serial                  sizes of the batches (default [1, "20%", "100%"]). In the inventory, the value of
 #                                   the first host counts
 #   nodenet_commit_confirm          use a guard (default true). Without it, a node keeps its new rules even if a probe
@@ -73,17 +73,19 @@
     - vars/window.yml
   tasks:
     - name: Compare all nodes with the plan
-      when: fleet_by_plan
+      when: fleet_by_plan or fleet_snapshot.judges_losses
       block:
         - name: Compare the node with the plan
           nodenet_compare_nodes:
             window: "{{ fleet_window }}"
             cluster: "{{ fleet_snapshot.path | default('') }}"
+            judges_losses: "{{ fleet_snapshot.judges_losses }}"
           # The next task stops the run.
           ignore_errors: true  # noqa: ignore-errors
 
         - name: Stop unless all nodes are as planned
           nodenet_compare_nodes:
+            judges_losses: "{{ fleet_snapshot.judges_losses }}"
           run_once: true
 
 - name: Apply

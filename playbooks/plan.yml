@@ -24,7 +24,7 @@
 #   nodenet_proposed                  make a preview: show what these manifests would change once they are applied.
 #                                     Files or directories on the controller. See docs/preview.md
 #   nodenet_proposed_deletions        the same for manifests that would be deleted
-#   nodenet_refuse                    a preview fails if it has one of these effects, such as rejected
+#   nodenet_refuse                    with losses, fail if the summary has a red line. A preview also fails on effects
 #   nodenet_saves                     a preview reads the nodes from this archive of collect.yml, and not over SSH
 #   nodenet_access                    with none, a preview reads no node. It uses the objects and the variables alone
 #   nodenet_select                    use only some objects: a dictionary with a JMESPath expression for each kind

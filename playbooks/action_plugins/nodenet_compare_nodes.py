@@ -9,31 +9,41 @@ import json
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node, refusal
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of, results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
 
 #: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
 _COMPARED = HostNotes("compared")
+_RESULTS = "nodenet-compared-results"
+_NOT_AS_PLANNED = ("not as planned, the table shows the reason. No node was changed. Run plan.yml again and review the "
+                   "new plan")
+_REFUSED = "the run would break connections, the table shows which. No node was changed"
 
 
 class ActionModule(Step):
     """With ``window``, compare one node. Without it, fail unless all nodes are as planned."""
 
-    ARGUMENTS = {"window": {"type": "dict"}, "cluster": {"type": "str", "default": ""}}
+    ARGUMENTS = {"window": {"type": "dict"}, "cluster": {"type": "str", "default": ""},
+                 # Some host refuses losses, so the results of all are summarised as in a plan.
+                 "judges_losses": {"type": "bool", "default": False}}
 
-    def step(self, window: dict[str, Any] | None, cluster: str) -> dict[str, Any]:
+    def step(self, window: dict[str, Any] | None, cluster: str, judges_losses: bool) -> dict[str, Any]:
         """Return a task as skipped if its node is not as planned. The table shows the reason."""
         if window is None:
-            return self._judge_all()
+            return self._judge_all(judges_losses)
         try:
-            _results, failure = check_node(self.host, NodeModules(self, self.variables, cluster),
-                                           Window(window, bool(self._task.check_mode)))
+            modules = NodeModules(self, self.variables, cluster)
+            plan, failure = check_node(self.host, modules, Window(window, bool(self._task.check_mode)), judges_losses)
+            if judges_losses and not failure:
+                plan.record(_RESULTS, self.host, modules.refuses_losses)
         except INPUT_ERRORS as error:
             failure = {"failed": True, "msg": str(error)}
         outcome = outcomes.FAILED if TIMED_OUT.get(self.host) else outcomes.REFUSED
@@ -42,9 +52,12 @@ class ActionModule(Step):
         _COMPARED.add(self.host, json.dumps([outcome, error_of(failure or {})]))
         return {"skipped": bool(failure)}
 
-    def _judge_all(self) -> dict[str, Any]:
+    def _judge_all(self, judges_losses: bool) -> dict[str, Any]:
         compared = _COMPARED.all()
         _COMPARED.clear()
+        passed = [host for host, text in compared.items() if not json.loads(text)[1]]
+        losses = _judge_losses(passed) if judges_losses else {}
+        compared.update({host: json.dumps([outcomes.REFUSED, problem]) for host, problem in losses.items()})
         groups: dict[tuple[str, str], list[str]] = {}
         for host in self.variables.get("ansible_play_hosts_all"):
             outcome, problem = outcomes.FAILED, "its variables are invalid, see the error above"
@@ -54,6 +67,19 @@ class ActionModule(Step):
                 groups.setdefault((outcome, problem), []).append(host)
         if not groups:
             return {}
+        stopped = [host for hosts in groups.values() for host in hosts]
+        reason = _REFUSED if losses.keys() == set(stopped) else _NOT_AS_PLANNED
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
-                "msg": f"{compact_hosts([host for hosts in groups.values() for host in hosts])}: not as planned, the "
-                       "table shows the reason. No node was changed. Run plan.yml again and review the new plan"}
+                "msg": f"{compact_hosts(stopped)}: {reason}"}
+
+
+def _judge_losses(hosts: list[str]) -> dict[str, str]:
+    """Return the refused losses by host. Note the floating IPs that move, for the check before each batch."""
+    fleet = read_fleet(results_folder(_RESULTS), sorted(hosts), {})
+    TAKEN_OVER.clear()
+    for address in fleet.taken_over:
+        TAKEN_OVER.add(address)
+    refused = fleet.refused
+    problems = {host: refusal(first_of((line.sentence for line in refused if host in line.hosts), ". "))
+                for host in fleet.refusing}
+    return {host: problem for host, problem in problems.items() if problem}

@@ -29,7 +29,7 @@ class ActionModule(Step):
         """Return ``changes``, the modules that must write, ``probes``, and ``python`` if Ansible needs a newer one."""
         window = Window(arguments["window"], bool(self._task.check_mode))
         modules = NodeModules(self, self.variables, arguments["cluster"])
-        results, failure = check_node(self.host, modules, window)
+        (results, _outlook), failure = check_node(self.host, modules, window)
         changes = [name for name, result in results.items() if result.get("changed")]
         # The rules may be right only until the guard of another run expires. Arming finds that guard, too.
         may_be_guarded = window.has_guard and not changes

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host import preview_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import OUTLOOK, Recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
 
@@ -28,16 +28,13 @@ class ActionModule(Step):
         """Return a task as skipped if a module has failed. The report shows the error."""
         if preview:
             return {"skipped": not preview_host(self, self.variables, preview, results_dir)}
-        modules, results = NodeModules(self, self.variables, cluster), {}
-        recorders = {name: Recorder(results_dir, self.host, name) for name in modules.names()}
-        for name, result in modules.run(Demands(only_checks=True, refuse=None, review=current_endpoints)):
-            recorders[name].write(result)
-            results[name] = result
-        has_failed = any(result.get("failed") for result in results.values())
+        modules = NodeModules(self, self.variables, cluster)
+        plan = NodePlan(dict(modules.run(Demands(only_checks=True, refuse=None, review=current_endpoints))))
+        has_failed = any(result.get("failed") for result in plan.results.values())
         if not has_failed:
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
-        if not has_failed and (outlook := modules.outlook(results)):
-            Recorder(results_dir, self.host, OUTLOOK).write(outlook)
+            plan = plan._replace(outlook=modules.outlook(plan.results, modules.refuses_losses))
+        plan.record(results_dir, self.host, modules.refuses_losses)
         FINISHED.add(self.host)
         return {"skipped": has_failed}

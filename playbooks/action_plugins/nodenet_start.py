@@ -11,6 +11,7 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import refuses_losses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import refuse_preview
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
@@ -19,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.readi
     save_node_cluster,
     save_snapshot,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_variables import variables_by_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.near_misses import OF_ROLLBACK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
@@ -66,7 +68,7 @@ class ActionModule(Step):
         if problem:
             raise ValueError(problem)
         if run:
-            return {**snapshot, "run_id": run["run_id"]}
+            return {**snapshot, "run_id": run["run_id"], "judges_losses": run["judges_losses"]}
         if window.is_strict and not snapshot.get("counts", {}).get("Node"):
             Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
         run_id = runs.new_run_id()
@@ -75,7 +77,8 @@ class ActionModule(Step):
             show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
                  f"{window.guard_timeout} seconds after its change began. To undo the whole run:\n"
                  f"  {rollback_command(run_id)}")
-        return {**snapshot, "run_id": run_id}
+        judges_losses = any(refuses_losses(of_host) for _host, of_host in variables_by_host(self.variables))
+        return {**snapshot, "run_id": run_id, "judges_losses": judges_losses}
 
     def _snapshot(self, window: Window, source: Any, dest: str) -> dict[str, Any]:
         if source:

@@ -33,9 +33,6 @@ class ActionModule(Step):
         """Return the diffs of all modules. ``armed`` is the run whose guard is armed, also after a failure."""
         settings = Window(window, bool(self._task.check_mode))
         modules = NodeModules(self, self.variables, cluster)
-        unshown = {}
-        if settings.is_strict and settings.plan:
-            unshown = {name: settings.plan.unshown_effects(self.host, name) for name in modules.names()}
         armed, start = "", time.monotonic()
         if settings.has_guard:
             result = modules.guard({"state": "armed", "run_id": run_id, "timeout": settings.guard_timeout},
@@ -43,7 +40,7 @@ class ActionModule(Step):
             if result.get("failed"):
                 return failure_of("commit_guard", result)
             armed = run_id
-        demands = Demands(only_checks=False, guard=armed, refuse=settings.refuse, unshown=unshown)
+        demands = Demands(only_checks=False, guard=armed, refuse=settings.refuse)
         try:
             result = self._write(modules, demands)
         except AnsibleError as error:

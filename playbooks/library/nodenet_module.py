@@ -35,10 +35,10 @@ def main() -> None:
         _run_command(node_agent.NodeAgentOptions, node_agent.run)
     elif name == "outlook":
         from ansible_collections.metal.nodenet.plugins.module_utils.commands.outlook import outlook
-        module = AnsibleModule({MODULE_OPTION: {"type": "str"}, "runs": {"type": "list", "elements": "dict"}},
-                               supports_check_mode=True)
+        module = AnsibleModule({MODULE_OPTION: {"type": "str"}, "runs": {"type": "list", "elements": "dict"},
+                                "compares_all": {"type": "bool", "default": False}}, supports_check_mode=True)
         runs = [_validated(run["module"], run["options"]) for run in module.params["runs"]]
-        exit_with(module, lambda: outlook(runs))
+        exit_with(module, lambda: outlook(runs, module.params["compares_all"]))
     elif name == "preview":
         _run_preview()
     else:

@@ -24,6 +24,7 @@ from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.states import ModuleOptions
+from ..reconcile.traffic import ALL_DESTINATIONS
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..trace.compare.traffic import TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
@@ -34,11 +35,12 @@ from ..trace.model.values import network_ranges
 _MOST_ROUTES = 1000
 
 
-def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]]) -> dict[str, Any]:
+def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]],
+            compares_all: bool = False) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
     ``runs``: the modules that change rules, with their validated parameters. ``traffic`` of the result is None unless
-    there are several.
+    there are several, or ``compares_all`` lifts the limit of destinations.
     """
     whole = WholeRun((PROXY_TABLE, CALICO_TABLE))
     for definition, params in runs:
@@ -49,6 +51,8 @@ def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]
         # A result for a state that the node does not have must not be cached.
         for plan in session(replace(definition, facts=None), options, context).plans:
             whole.add(plan)
+    if compares_all:
+        return outlook_of(whole, whole.node, whole.traffic(ALL_DESTINATIONS))
     return outlook_of(whole, whole.node, whole.traffic() if len(runs) > 1 else None)
 
 

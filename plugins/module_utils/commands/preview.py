@@ -10,7 +10,6 @@ Then each module plans for the proposed objects on that result.
 from __future__ import annotations
 
 import base64
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -36,9 +35,9 @@ from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
 from ..reconcile.replacement import Replacement
 from ..reconcile.result import RunResult
+from ..reconcile.traffic import ALL_DESTINATIONS, traffic_on
 from ..reconcile.whole_run import JointChange
 from ..state_dir import StateDir
-from ..trace.compare.rows import traffic_of
 from ..trace.compare.traffic import foreign_source_warnings
 from ..trace.model.limits import MOST_DESTINATIONS
 from .outlook import outlook_of
@@ -114,7 +113,7 @@ class _Preview:
     def __init__(self, request: PreviewRequest, node: NodeState) -> None:
         self._request, self._node, self._objects = request, node, request.objects()
         self._proxy_modes: Sequence[str | None] = (None, None)
-        self.limit = sys.maxsize if request.is_gate else MOST_DESTINATIONS
+        self.limit = ALL_DESTINATIONS if request.is_gate else MOST_DESTINATIONS
         self.state = AssumedState(node)
         self.settled: dict[str, _Settled] = {}
         self.results = dict.fromkeys(request.modules, RunResult(PlanSummary()))
@@ -162,7 +161,7 @@ class _Preview:
         dataplane = module.build(sides.after, self._objects.after, context)
         plans = _plans_of(dataplane, context)
         plan: RunPlan = Replacement(plans[0], plans[1], context) if len(plans) > 1 else plans[0]
-        traffic = traffic_of(plan.rules_changes(), plan.service_of, self.limit) if plan else None
+        traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of, self.limit) if plan else None
         warnings = [warning for warning in (*dataplane.warnings, *context.warnings) if warning not in old_warnings]
         warnings += foreign_source_warnings(traffic) if traffic else []
         result = RunResult(plan.summary()._replace(notes=()), traffic=traffic,

@@ -9,10 +9,11 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ..netfilter.nftables.model import EMPTY_TABLE, NftChain, NftTable
+from ..netfilter.nftables.model import NftChain
 from ..trace.compare.address_names import AddressName
+from ..trace.compare.pools import ALL_HOSTS, ALL_POOLS, MASQUERADED_POOLS, by_addresses, calico_table, set_members
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import Ranges, complement, union
+from ..trace.model.ranges import complement, union
 from ..trace.model.values import network_ranges
 from . import names
 from .floating_ips.chains import mappings_in
@@ -32,7 +33,7 @@ def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -
     """
     both = (before, after)
     pool_names = {network_ranges(pool.network.text): pool.name for pool in pools if "[" not in pool.name}
-    cidrs = _members(both, (names.NETWORK_POOLS, names.ALL_POOLS, names.MASQ_POOLS))
+    cidrs = set_members(both, ALL_POOLS)
     old, new = shown_entries(before), shown_entries(after)
     changed = {kind: {entry for entry, _value in old[kind].items() ^ new[kind].items()} for kind in new}
 
@@ -42,39 +43,25 @@ def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -
     pods = [marked(AddressName(addresses, f"pods of the pool {pool_names.get(addresses, cidr)}", is_inside=True),
                    POOLS, cidr) for addresses, cidr in cidrs.items()]
     externals = dict(_in_chain(both, "nat", names.FIP_SNAT, _hairpins))
-    others = [AddressName(union(_members(both, (names.ALL_HOSTS,))), "the nodes", is_inside=True),
+    others = [AddressName(union(set_members(both, ALL_HOSTS)), "the nodes", is_inside=True),
               *(marked(name._replace(is_service_range=True), BLOCKED_RANGES, name.text)
                 for name in _of_chain(both, "filter", names.CIDR_BLOCK, "blocked range")),
-              *(marked(name, FLOATING_IPS, name.text)
+              *(marked(name._replace(is_floating_ip=True), FLOATING_IPS, name.text)
                 for name in _of_chain(both, "nat", names.FIP_DNAT, "floating IP")),
               *(marked(AddressName(addresses, pod, f"floating IP {externals[pod]}, pod"), FLOATING_IPS, externals[pod])
-                for addresses, pod in _networks(externals).items())]
+                for addresses, pod in by_addresses(externals).items())]
     outside = AddressName(complement(union(cidrs)), "the outside", optional=union(name.addresses for name in others))
     return [outside, *pods, *others] if pods else others
 
 
 def shown_entries(rules: RuleSet) -> dict[str, dict[str, str]]:
     """Return what a node has, by kind: the pod of each floating IP, and what happens to each pool and blocked range."""
-    masqueraded = _members([rules], (names.MASQ_POOLS,))
-    pools = _members([rules], (names.NETWORK_POOLS, names.ALL_POOLS, names.MASQ_POOLS))
+    masqueraded = set_members([rules], MASQUERADED_POOLS)
+    pools = set_members([rules], ALL_POOLS)
     return {FLOATING_IPS: mappings_in(_in_chain([rules], "nat", names.FIP_DNAT, lambda rule: [rule])),
             POOLS: {cidr: MASQUERADED if addresses in masqueraded else "" for addresses, cidr in pools.items()},
             BLOCKED_RANGES: {_short(cidr): action.lower()
                              for cidr, action in _in_chain([rules], "filter", names.CIDR_BLOCK, _blocks)}}
-
-
-def _members(rule_sets: Iterable[RuleSet], set_ids: Sequence[str]) -> dict[Ranges, str]:
-    members: list[str] = []
-    for rules in rule_sets:
-        for name in (names.set_name(rules.family, set_id) for set_id in set_ids):
-            ipset, in_table = rules.find_set(name), _table(rules).sets.get(name)
-            members += [*(ipset.members if ipset else ()), *(in_table.elements if in_table else ())]
-    return _networks(members)
-
-
-def _table(rules: RuleSet) -> NftTable:
-    table = rules.tables.get(names.TABLE)
-    return table if isinstance(table, NftTable) else EMPTY_TABLE
 
 
 def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callable[[str], list[Any]]) -> list[Any]:
@@ -83,28 +70,16 @@ def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callab
     for rules in rule_sets:
         texts += [rule for name, content in rules.iptables.items() if name.partition(" ")[0] == table
                   for rule in content.chains.get(chain, ())]
-        texts += _table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules
+        texts += calico_table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules
     return [match for rule in texts for match in find(rule)]
 
 
 def _of_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, kind: str) -> list[AddressName]:
     """Return a name for the destination of each rule in a chain."""
     texts = _in_chain(rule_sets, table, chain, _destinations)
-    return [AddressName(addresses, _short(text), kind) for addresses, text in _networks(texts).items()]
+    return [AddressName(addresses, _short(text), kind) for addresses, text in by_addresses(texts).items()]
 
 
 def _short(network: str) -> str:
     """Return a single address without its prefix length."""
     return network.removesuffix("/128" if ":" in network else "/32")
-
-
-def _networks(texts: Iterable[str]) -> dict[Ranges, str]:
-    """Return the texts that are networks by their addresses, in ascending order and the wider one first."""
-    by_addresses = {}
-    for text in sorted(texts):
-        try:
-            by_addresses[network_ranges(text)] = text
-        except ValueError:
-            # Another program has made a set of another type with this name.
-            continue
-    return dict(sorted(by_addresses.items(), key=lambda item: (item[0][0], -item[0][1])))

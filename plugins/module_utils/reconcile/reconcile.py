@@ -14,7 +14,6 @@ from ..finding import DRIFT, WARNING, Code, Finding
 from ..netfilter.errors import FlowError, NetfilterError
 from ..netfilter.kernel.conntrack import FlowSelector, find_flows
 from ..netfilter.kernel.programs import OtherProgram, describe
-from ..trace.compare.rows import traffic_of
 from ..trace.compare.traffic import foreign_source_warnings, unfinished_of
 from .context import RunContext
 from .dataplane import RunPlan
@@ -29,7 +28,7 @@ from .flow_cleanup import (
     start_cleanup,
 )
 from .result import RunResult, describe_flows
-from .traffic import check_traffic
+from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
 STALE_FLOWS = Code("stale-flows", DRIFT, "an interrupted run has left flows to removed endpoints",
                    "Run metal.nodenet.apply, which deletes the flows")
@@ -58,7 +57,8 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         flow_count = len(flows)
     if options.refuse and plan:
         with timer.phase("traffic"):
-            check_traffic(plan.rules_changes(), plan.service_of, options.refuse)
+            check_traffic(traffic_on(context.node, plan.rules_changes(), plan.service_of, ALL_DESTINATIONS),
+                          options.refuse)
     changed = bool(plan) or flow_count > 0
 
     def summarize() -> RunResult:
@@ -72,7 +72,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         if not context.with_traffic:
             return result._replace(differences=differences)
         with timer.phase("traffic"):
-            traffic = traffic_of(plan.rules_changes(), plan.service_of)
+            traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of)
         context.warnings += foreign_source_warnings(traffic)
         if not traffic["complete"]:
             summary = summary._replace(notes=[*summary.notes, f"Some effects are unknown: {unfinished_of(traffic)}"])

@@ -15,7 +15,7 @@ from ..netfilter.kernel.iptables import BACKENDS
 from ..netfilter.model import FAMILIES
 from ..option_table import OptionTable, option
 from ..state_dir import DEFAULT_PATH
-from ..trace.compare.effects import Effect
+from ..trace.compare.effects import REFUSABLE
 
 STATES = ("present", "absent", "rendered", "gathered")
 _COMPUTING = ("present", "rendered")
@@ -37,7 +37,7 @@ class RunOptions(OptionTable):
     remember: bool = option("bool", False)
     guard: str | None = option("str")
     expect_plan: str | None = option("str")
-    refuse: Sequence[str] = option("list", [], elements="str", choices=[effect.value for effect in Effect])
+    refuse: Sequence[str] = option("list", [], elements="str", choices=REFUSABLE)
     saves: str | None = option("path")
 
     def check_run(self) -> None:

@@ -10,13 +10,20 @@ from collections.abc import Callable, Iterable, Sequence
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.network import NETWORK
+from ..node_state.state import NodeState
+from ..trace.compare.effects import LOSSES
+from ..trace.compare.pools import CALICO_TABLE, Pools
 from ..trace.compare.rows import traffic_of
-from ..trace.compare.traffic import KnownAddresses, RulesChange, unfinished_of
+from ..trace.compare.surroundings import Surroundings
+from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects, unfinished_of
+from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import union
 from ..trace.model.values import network_ranges
+from .node_rules import nftables_tables
 
 #: No limit for the number of destinations.
-_ALL = sys.maxsize
+ALL_DESTINATIONS = sys.maxsize
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 
@@ -27,13 +34,31 @@ def known_pods(family: str, networks: Iterable[str]) -> KnownAddresses:
                                 if family_of(text.partition("/")[0]) == family))
 
 
-def check_traffic(changes: Iterable[RulesChange], service_of: Callable[[str], str], refuse: Sequence[str]) -> None:
-    """Raise ``NetfilterError`` if the plan has an effect that the option ``refuse`` names, or may have one."""
-    traffic = traffic_of(changes, service_of, limit=_ALL)
-    found = {effect: traffic["effects"][effect] for effect in refuse if effect in traffic["effects"]}
-    if found:
-        texts = [one["text"] for one in traffic["changes"] if not found.keys().isdisjoint(one["effects"])]
-        counts = ", ".join(f"{effect} {count}" for effect, count in found.items())
+def traffic_on(node: NodeState, changes: Iterable[RulesChange], service_of: Callable[[str], str],
+               limit: int = MOST_DESTINATIONS) -> TrafficEffects:
+    """Return the result of ``traffic_of``, with what the node knows about the hosts and pools around it."""
+    return traffic_of((_with_surroundings(change, node) for change in changes), service_of, limit)
+
+
+def _with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
+    family = change.before.family
+    change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family))
+    if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
+        pools = Pools.of(change.after.with_tables(tables))
+        # On a node with both dataplanes, the sets of iptables can change.
+        if pools.all and not Pools.of(change.before).all and not Pools.of(change.after).all:
+            return change._replace(pools=pools)
+    return change
+
+
+def check_traffic(traffic: TrafficEffects, refuse: Sequence[str]) -> None:
+    """Raise ``NetfilterError`` if a plan has an effect that the option ``refuse`` names, or may have one."""
+    numbers = {**traffic["effects"], LOSSES: traffic["losses"]}
+    refused = {effect: numbers[effect] for effect in refuse if numbers.get(effect)}
+    if refused:
+        texts = [change["text"] for change in traffic["changes"]
+                 if not refused.keys().isdisjoint(change["effects"]) or (change["loss"] and LOSSES in refused)]
+        counts = ", ".join(f"{effect} {count}" for effect, count in refused.items())
         raise NetfilterError(f"refuse: the plan has effects on connections that this option refuses ({counts}), so "
                              f"nothing was written. {'; '.join(texts[:_MAX_TEXTS])}")
     if not traffic["complete"]:

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ..node_state.from_kernel import KernelState
 from ..node_state.state import NodeState
-from ..trace.compare.rows import traffic_of
 from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.model.limits import MOST_DESTINATIONS
 from .dataplane import DataplanePlan
 from .node_rules import nftables_tables, read_node_rules
+from .traffic import traffic_on
 
 
 class PlannedState(KernelState):
@@ -44,6 +44,7 @@ class JointChange:
 
     def __init__(self, node: NodeState, tables: Sequence[str]) -> None:
         """``node``: the state before the first plan. ``tables``: the tables of nftables that the modules can change."""
+        self._node = node
         self.changes: list[RulesChange] = []
         self._plans: list[DataplanePlan] = []
         for family in node.families():
@@ -58,7 +59,7 @@ class JointChange:
 
     def traffic(self, limit: int = MOST_DESTINATIONS) -> TrafficEffects:
         """Return what all plans together change for connections. ``limit``: see ``traffic_of``."""
-        return traffic_of(self.changes, self._service_of, limit)
+        return traffic_on(self._node, self.changes, self._service_of, limit)
 
     def _service_of(self, rule: str) -> str:
         return next(filter(None, (plan.service_of(rule) for plan in self._plans)), "")

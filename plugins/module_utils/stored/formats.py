@@ -6,6 +6,8 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
+from typing import Any
 
 from . import version_1, version_5
 from .format import Content, Format
@@ -29,6 +31,15 @@ def _with_feature_gates(old: Content) -> Content:
     explicit = old.get("explicit")
     return {**old, "params": {**old["params"], "feature_gates": {}},
             "explicit": sorted([*explicit, "feature_gates"]) if isinstance(explicit, list) else explicit}
+
+
+def _with_losses_by_host(old: Content) -> Content:
+    """Return a plan with one list for each host. Version 4 has one for each module and effect."""
+    losses: Any = old.get("losses")
+    with suppress(AttributeError, TypeError):
+        losses = {host: [text for effects in modules.values() for texts in effects.values() for text in texts]
+                  for host, modules in losses.items()}
+    return {**old, "losses": losses, "losses_in_old_words": True}
 
 
 # The state directory of a node.
@@ -62,8 +73,9 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 # Only on the controller.
 #: Version 3 adds ``losses``. An older plan counts as one that has shown none.
 #: Version 4 adds ``changes``, and has other words for the connections in ``losses``.
-PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}},
-                       lambda old: {**old, "changes": [], "losses_in_old_words": True}], key="plan_format")
+#: Version 5 has one list of keys for each host in ``losses``, and all kinds of losses.
+PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
+                       _with_losses_by_host], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")

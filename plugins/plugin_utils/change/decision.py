@@ -1,24 +1,72 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Determines what apply would change on one node, and whether it may."""
+"""Determines what the modules would change on one node, and whether apply may do that."""
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
+from ...module_utils.trace.compare.effects import LOSSES
+from ..common.host_notes import HostNotes
+from ..common.report.results import OUTLOOK, REFUSED_EFFECTS, Recorder
+from ..common.report.values import first_of
+from .losses import node_traffic, refused_losses
 from .modules import Demands, NodeModules, failure_of
 from .window import Window
 
-Results = dict[str, dict[str, Any]]
+#: The floating IPs that move between the hosts of this run, as the check of all nodes has found them.
+TAKEN_OVER = HostNotes("taken-over")
 
 
-def check_node(host: str, modules: NodeModules, window: Window) -> tuple[Results, dict[str, Any] | None]:
-    """Return the results of the modules in check mode, and the result of a failed task if the node must not change."""
-    results: Results = {}
+class NodePlan(NamedTuple):
+    """The results of a node's modules in check mode."""
+
+    results: dict[str, dict[str, Any]]
+    #: The result of ``commands/outlook.py``, if it is needed.
+    outlook: dict[str, Any] | None = None
+
+    def record(self, folder: str, host: str, refuses_losses: bool) -> None:
+        """Write the results for a report about all hosts."""
+        for name, result in self.results.items():
+            Recorder(folder, host, name).write({**result, REFUSED_EFFECTS: [LOSSES] if refuses_losses else []})
+        if self.outlook:
+            Recorder(folder, host, OUTLOOK).write(self.outlook)
+
+
+def check_node(host: str, modules: NodeModules, window: Window,
+               needs_outlook: bool = False) -> tuple[NodePlan, dict[str, Any] | None]:
+    """Return what would change on a node, and the result of a failed task if the node must not change.
+
+    ``needs_outlook``: the caller judges the losses of all nodes together, so those of this one are not refused here.
+    """
+    plan = NodePlan({})
     for name, result in modules.run(Demands(only_checks=True, refuse=window.refuse, review=window.compares_review)):
         if result.get("failed"):
-            return results, failure_of(name, result)
-        results[name] = result
-    problem = window.node_problem(host, results)
-    return results, {"failed": True, "refused": True, "msg": problem} if problem else None
+            return plan, failure_of(name, result)
+        plan.results[name] = result
+    if problem := window.node_problem(host, plan.results):
+        return plan, _refused(problem)
+    has_changes = any(result.get("plan_sha256") for result in plan.results.values())
+    judges_losses = has_changes and (window.compares_losses or modules.refuses_losses)
+    if needs_outlook or judges_losses:
+        plan = plan._replace(outlook=modules.outlook(plan.results, is_gate=judges_losses))
+    if plan.outlook and plan.outlook.get("failed"):
+        return plan, failure_of(OUTLOOK, plan.outlook)
+    problem = _loss_problem(host, plan, window, modules.refuses_losses and not needs_outlook) if judges_losses else ""
+    return plan, _refused(problem)
+
+
+def _loss_problem(host: str, plan: NodePlan, window: Window, refuses_losses: bool) -> str:
+    traffic = node_traffic(*plan)
+    refused = refused_losses(traffic, TAKEN_OVER.all()) if refuses_losses else ()
+    return window.loss_problem(host, plan.results, traffic) or refusal(first_of(refused, "; "))
+
+
+def _refused(problem: str) -> dict[str, Any] | None:
+    return {"failed": True, "refused": True, "msg": problem} if problem else None
+
+
+def refusal(losses: str) -> str:
+    """Return the message for a node with these losses; an empty one if there are none."""
+    return losses and f"losses are refused: {losses}"

@@ -10,8 +10,9 @@ from typing import Any
 
 from ...module_utils.stored.format import StateError
 from ..common.cluster.file import load_items
+from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
-from .losses import LOSSES, unshown_losses
+from .losses import ShownLosses
 from .objects import fixed_part, unreviewed_objects
 from .report.plan_file import is_planned_input, read_plan
 from .review import unreviewed
@@ -60,23 +61,13 @@ class EnforcedPlan:
         return "; ".join(f"{name}: expect_plan: the node or the input has changed since the plan"
                          for name, one in results.items() if one.get("plan_sha256", "") not in ("", hashes.get(name)))
 
-    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]]) -> str:
-        """Compare the connections that the modules would drop or reject with those that the plan has shown."""
-        texts: list[str] = []
-        for name, result in results.items():
-            is_as_planned = result.get("plan_sha256") == self._plan["hosts"][host].get(name)
-            texts += unshown_losses(self._shown_losses(host, name), result.get("traffic"), is_as_planned,
-                                    bool(self._plan.get("losses_in_old_words")))
-        if not texts:
-            return ""
-        return f"nodenet_strict: {self._name} did not show these lost connections: {first_of(texts, '; ')}"
-
-    def unshown_effects(self, host: str, module: str) -> list[str]:
-        """Return the effects ``dropped`` and ``rejected``, as far as the plan has shown none for a module."""
-        return [effect for effect in LOSSES if effect not in self._shown_losses(host, module)]
-
-    def _shown_losses(self, host: str, module: str) -> Mapping[str, list[str]]:
-        return dict(self._plan["losses"].get(host, {}).get(module, {}))
+    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], traffic: Traffic) -> str:
+        """Compare the losses that the modules would cause together with those that the plan has shown."""
+        hashes = self._plan["hosts"][host]
+        is_as_planned = all(result.get("plan_sha256") == hashes.get(name) for name, result in results.items())
+        shown = ShownLosses(self._plan["losses"].get(host, ()), bool(self._plan.get("losses_in_old_words")))
+        texts = first_of(shown.unshown(traffic, is_as_planned), "; ")
+        return texts and f"nodenet_strict: {self._name} did not show these lost connections: {texts}"
 
 
 def _unreviewed(review: Mapping[str, Any], host: str, hashes: Mapping[str, str],

@@ -1,50 +1,78 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The dropped and rejected connections that a plan has shown, and the comparison with a later result."""
+"""The losses of one node: what a plan stores of them, and which of them a window does not accept."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
-from ...module_utils.trace.compare.effects import Effect
-from ...module_utils.trace.compare.traffic import unfinished_of
+from ansible.module_utils.common.validation import check_type_list
 
-LOSSES = (Effect.DROPPED.value, Effect.REJECTED.value)
+from ...module_utils.trace.compare.effects import LOSSES, STOPS
+from ..common.report.traffic import PLAN, Change, Traffic, add_traffic, read_traffic
+from ..common.settings import Variables
 
-
-def shown_losses(traffic: Mapping[str, Any] | None) -> dict[str, list[str]]:
-    """Return the connections that a plan lists, by effect. ``traffic``: that field of a module's result."""
-    changes = traffic["changes"] if traffic else ()
-    shown = {effect: sorted(_connections(change) for change in changes if effect in change["effects"])
-             for effect in LOSSES}
-    return {effect: connections for effect, connections in shown.items() if connections}
+Result = Mapping[str, Any]
 
 
-def unshown_losses(shown: Mapping[str, Sequence[str]], traffic: Mapping[str, Any] | None,
-                   is_as_planned: bool, in_old_words: bool = False) -> Iterator[str]:
-    """Yield the losses in ``traffic`` that the plan did not show.
-
-    ``is_as_planned``: the rules change exactly as in the plan. Then the plan has also said what its list leaves out.
-    ``in_old_words``: an earlier release has made the plan. It had other names for the connections to a range.
-    """
-    if not traffic:
-        return
-    for effect in LOSSES:
-        listed = [change for change in traffic["changes"] if effect in change["effects"]]
-        may_have_other_name = in_old_words and is_as_planned and effect in shown
-        yield from (change["text"] for change in listed if _connections(change) not in shown.get(effect, ())
-                    and (change["service"] or not may_have_other_name))
-        # A module refuses an effect by itself, with all destinations compared, if the plan had none of it.
-        if effect not in shown or is_as_planned:
-            continue
-        if traffic["effects"].get(effect, 0) > len(listed):
-            yield f"more {effect} connections than a plan can list"
-        elif not traffic["complete"]:
-            yield unfinished_of(traffic)
+def refuses_losses(variables: Variables) -> bool:
+    """Return whether the variables of a host refuse the losses of all its modules together."""
+    return any(LOSSES in check_type_list(variables.read(name) or []) for name in ("nodenet_refuse", "node_refuse"))
 
 
-def _connections(change: Mapping[str, Any]) -> str:
-    return " ".join(filter(None, (change["service"], change["protocol"], change["destination"], "from",
-                                  change["source"])))
+def node_traffic(results: Mapping[str, Result], outlook: Result | None) -> Traffic:
+    """Return what the modules of a node change together. ``results``: theirs in check mode, by module."""
+    joint = (outlook or {}).get("traffic")
+    fields = [joint] if joint else [result.get("traffic") for result in results.values()]
+    return add_traffic([read_traffic(field) for field in fields if field], PLAN)
+
+
+def loss_keys(traffic: Traffic) -> list[str]:
+    """Return what a plan stores of the losses that it has shown."""
+    return sorted({key for change in traffic.changes if change.is_loss for key in _keys(change)})
+
+
+def _keys(change: Change) -> list[str]:
+    """Return a key for each kind of client. Keys have no addresses of the node, because each new pod adds one."""
+    target = f"{change.address or 'node'} {change.port}" if change.port else " ".join(change.entries)
+    connections = " ".join(filter(None, (change.family, change.service, change.protocol, target or change.subject)))
+    return [f"{connections} from {clients}" for clients in change.failing_clients]
+
+
+class ShownLosses(NamedTuple):
+    """The losses of one node in a plan."""
+
+    keys: Collection[str]
+    #: Whether the plan is in a format before 5. Its keys are then the texts of dropped and rejected connections.
+    is_old: bool = False
+
+    def unshown(self, traffic: Traffic, is_as_planned: bool) -> Iterator[str]:
+        """Yield the losses that the plan did not show.
+
+        ``is_as_planned``: the rules change exactly as in the plan, which then has said what its list leaves out.
+        """
+        losses = (change for change in traffic.changes if change.is_loss)
+        yield from (change.text for change in losses if not self._has(change, is_as_planned))
+        if not (self.keys and is_as_planned):
+            yield from _unknown_losses(traffic)
+
+    def _has(self, change: Change, is_as_planned: bool) -> bool:
+        if not self.is_old:
+            return all(key in self.keys for key in _keys(change))
+        text = " ".join(filter(None, (change.service, change.protocol, change.destination, "from", change.source)))
+        # Releases differ in their names for the connections to a range.
+        may_have_other_name = bool(self.keys) and is_as_planned and not change.service
+        return STOPS.isdisjoint(change.effects) or text in self.keys or may_have_other_name
+
+
+def refused_losses(traffic: Traffic, taken_over: Collection[str]) -> Iterator[str]:
+    """Yield what ``losses`` refuses on a node. ``taken_over``: the floating IPs that move to another node."""
+    yield from (change.text for change in traffic.changes if change.after_move_of(taken_over).is_loss)
+    yield from _unknown_losses(traffic)
+
+
+def _unknown_losses(traffic: Traffic) -> Sequence[str]:
+    unlisted = "more lost connections than a plan can list" if traffic.unlisted_losses else ""
+    return [text for text in (unlisted, traffic.unfinished) if text]

@@ -14,12 +14,14 @@ from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ...module_utils.trace.compare.effects import LOSSES
 from ..common.inner_action import load_action
 from ..common.node.agent import run_shared
 from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
+from .losses import node_traffic, refuses_losses
 from .review import with_options
 
 #: What the tasks of the role ``node`` set. So ``settings.py`` decides everything for them and for this file alike.
@@ -36,8 +38,6 @@ class Demands(NamedTuple):
     guard: str = ""
     #: More effects to refuse. None refuses nothing at all, so that a plan can show every effect.
     refuse: Sequence[str] | None = ()
-    #: The effects that a strict window refuses, by module.
-    unshown: Mapping[str, Sequence[str]] = {}
     #: Separate the movement of endpoints from other changes.
     review: bool = False
 
@@ -63,6 +63,11 @@ class NodeModules:
         """Return the modules that are switched on. Raises ``ValueError``."""
         return [name for name in MODULE_ORDER if is_switched_on(name, self._variables)]
 
+    @property
+    def refuses_losses(self) -> bool:
+        """Whether the host refuses losses of all modules together."""
+        return refuses_losses(self._variables)
+
     def run(self, demands: Demands) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield each module with its result. An error is a failed result, and a lost connection ends the list."""
         if not self._variables.is_on("node_persistence"):
@@ -77,15 +82,20 @@ class NodeModules:
             if result.get("unreachable"):
                 return
 
-    def outlook(self, results: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
-        """Return the result of ``commands/outlook.py`` after ``run`` in check mode; None without Calico's modules."""
-        if results.keys() <= {KUBE_PROXY} or any(arguments.get("saves") for arguments in self._sent.values()):
-            return None
+    def outlook(self, results: Mapping[str, Mapping[str, Any]], is_gate: bool = False) -> dict[str, Any] | None:
+        """Return the result of ``commands/outlook.py`` after ``run`` in check mode; None if it would add nothing.
+
+        ``is_gate``: losses are refused, so all destinations must be compared.
+        """
         changing = [name for name, result in results.items() if result.get("plan_sha256")]
+        compares_all = is_gate and (len(changing) > 1 or bool(node_traffic(results, None).unfinished))
+        has_only_services = results.keys() <= {KUBE_PROXY} and not compares_all
+        if has_only_services or any(arguments.get("saves") for arguments in self._sent.values()):
+            return None
         # Alone, kube-proxy's rules change no entry, and their effects are known.
         runs = [{"module": name, "options": _for_outlook(name, self._sent[name])}
-                for name in changing if changing != [KUBE_PROXY]]
-        return self.command(OUTLOOK, {"runs": runs})
+                for name in changing if compares_all or changing != [KUBE_PROXY]]
+        return self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Return the result of a command of ``nodenet_module.py`` that only reads the node."""
@@ -111,6 +121,9 @@ class NodeModules:
     def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
         options = self.options(module)
         add_demands(module, options, demands)
+        if self.refuses_losses and options.values.get("refuse"):
+            # A module alone knows neither the other modules nor the other nodes.
+            options.values["refuse"] = [name for name in check_type_list(options.values["refuse"]) if name != LOSSES]
         action = self._load(KUBE_PROXY, module, options.values)
         if demands.only_checks:
             action._task.check_mode, action._task.diff = True, False
@@ -156,12 +169,10 @@ def add_demands(module: str, options: Options, demands: Demands) -> None:
     if demands.refuse is None:
         values["refuse"] = []
         return
-    for variable, effects in (("nodenet_refuse", demands.refuse), ("nodenet_strict", demands.unshown.get(module))):
-        if not effects:
-            continue
+    if demands.refuse:
         if not values.get("refuse"):
-            names["refuse"] = variable
-        values["refuse"] = [*check_type_list(values.get("refuse") or []), *effects]
+            names["refuse"] = "nodenet_refuse"
+        values["refuse"] = [*check_type_list(values.get("refuse") or []), *demands.refuse]
 
 
 def task_result(results: Mapping[str, Mapping[str, Any]], facts: Mapping[str, Any]) -> dict[str, Any]:

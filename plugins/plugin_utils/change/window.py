@@ -11,6 +11,7 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 
+from ..common.report.traffic import Traffic
 from ..common.settings import as_switch
 from .enforce import EnforcedPlan
 from .probes import probe_steps
@@ -55,12 +56,16 @@ class Window:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
         if self.is_strict and any(result.get("is_node") is False for result in results.values()):
             return _NO_NODE
-        if not self.plan:
-            return ""
-        problem = self.plan.node_problem(host, results)
-        if self.is_strict and not problem:
-            problem = self.plan.loss_problem(host, results)
-        return problem
+        return self.plan.node_problem(host, results) if self.plan else ""
+
+    @property
+    def compares_losses(self) -> bool:
+        """Whether only the losses of the plan are accepted."""
+        return self.is_strict and self.plan is not None
+
+    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], traffic: Traffic) -> str:
+        """Return the losses of a host that a strict window refuses; empty if there are none."""
+        return self.plan.loss_problem(host, results, traffic) if self.is_strict and self.plan else ""
 
     def _check_protections(self) -> None:
         missing = []

@@ -171,7 +171,7 @@ def test_a_change_of_the_configuration_shows_the_restart(offline):
 def test_ipvs_mode_has_effects_and_no_rules(offline):
     write_cluster(offline, objects(proxy_config(mode="ipvs")))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "web.yml", endpoint_slice())).ok()
-    assert summary(offline) == ["default/web:http: connections to 10.96.0.10:80 are rejected on node[1-2]"]
+    assert summary(offline) == ["default/web: no endpoints are left; clients of port 80 fail on node[1-2]"]
     assert "its rules are not shown" in report(offline)
     assert not re.search("KUBE-S", report(offline) + report(offline, "html"))
 

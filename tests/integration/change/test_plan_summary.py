@@ -95,14 +95,14 @@ def test_a_service_loses_its_node_port_and_its_affinity(host, tmp_path, mode):
     assert closed.endswith("→ the port closes")
     assert re.search("clients keep their endpoint → .*clients do not keep their endpoint", affinity)
     assert summary(tmp_path, planned) == [
-        ("default/web:http: the port 30080 closes; clients no longer keep their endpoint on node1", True)]
+        ("default/web: node port 30080 is removed; clients fail; clients no longer keep their endpoint on node1", True)]
 
 
 def test_a_new_service_without_endpoints_loses_nothing(host, tmp_path):
     run(host, **PROXY, allow_empty=True, services=[], endpoint_slices=[])
     planned = run(host, check=True, **PROXY, services=[service()], endpoint_slices=[])
     assert summary(tmp_path, planned) == [
-        ("default/web:http: connections to 10.96.0.10:80 are rejected on node1", False)]
+        ("default/web: 10.96.0.10:80 is added; without endpoints, connections are rejected on node1", False)]
 
 
 @pytest.fixture(params=["iptables", "nftables"])
@@ -119,8 +119,9 @@ def test_three_jobs_in_one_window(window):
         ("203.0.113.0/24 is blocked on node[1-3]: forwarded traffic to it is dropped", True),
         ("floating IP 198.51.100.10 moves from node1 to node2. nothing on the nodes routes it to node2. Check that the "
          "network does", False),
-        ("pool 10.245.0.0/16 is added on node[1-3], with masquerading. it is outside kube-proxy's cluster CIDR "
-         "10.244.0.0/16, so Services treat its pods as external clients", False),
+        ("pool 10.245.0.0/16 is added on node[1-3], with masquerading; its addresses no longer count as the outside. "
+         "it is outside kube-proxy's cluster CIDR 10.244.0.0/16, so Services treat its pods as external clients",
+         False),
         ("10.96.0.0/12 is blocked on node[1-3]: unused addresses and ports are dropped, and Services keep working",
          False)]
     markdown, page = ((window.fleet.folder / f".nodenet/plan.{suffix}").read_text() for suffix in ("md", "html"))

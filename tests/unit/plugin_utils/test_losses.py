@@ -6,30 +6,39 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import shown_losses, unshown_losses
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import PLAN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import ShownLosses, loss_keys, node_traffic
 
 
-def traffic(*services, rejected=None, complete=True):
-    changes = [{"service": name, "protocol": "tcp", "destination": "10.96.0.1:80", "source": "anywhere",
-                "effects": ["rejected"], "text": name} for name in services]
-    return {"changes": changes, "effects": {"rejected": rejected or len(changes)}, "complete": complete,
-            "unfinished": ""}
+def traffic(*services, losses=None, complete=True, **fields):
+    changes = [{"service": name, "family": "ipv4", "protocol": "tcp", "destination": "10.96.0.1:80", "port": 80,
+                "address": "10.96.0.1", "source": "anywhere", "failing_clients": ["outside"], "loss": True,
+                "effects": ["rejected"], "text": name, **fields} for name in services]
+    field = {"changes": changes, "losses": losses or len(changes), "complete": complete, "unfinished": ""}
+    return node_traffic({"kube_nat_chains": {"traffic": field}}, None)
 
 
 @pytest.mark.parametrize(("now", "is_as_planned", "expected"), [
     (traffic("a"), False, []),
-    (None, False, []),
+    (traffic(), False, []),
+    (traffic("a", effects=["dropped"]), False, []),
     (traffic("a", "b"), True, ["b"]),
-    (traffic("a", rejected=200), True, []),
-    (traffic("a", rejected=200), False, ["more rejected connections than a plan can list"]),
+    (traffic("b", effects=["untranslated"]), True, ["b"]),
+    (traffic("b", loss=False, losses=-1), True, []),
+    (traffic("a", family="ipv6"), True, ["a"]),
+    (traffic("a", failing_clients=["outside", "pods"]), True, ["a"]),
+    (traffic("a", losses=200), True, []),
+    (traffic("a", losses=200), False, ["more lost connections than a plan can list"]),
     (traffic("a", complete=False), False, ["not all connections were compared (too many destinations)"])])
 def test_only_listed_losses_count_as_shown(now, is_as_planned, expected):
-    assert list(unshown_losses(shown_losses(traffic("a")), now, is_as_planned)) == expected
+    assert list(ShownLosses(loss_keys(traffic("a"))).unshown(now, is_as_planned)) == expected
 
 
-@pytest.mark.parametrize(("is_as_planned", "in_old_words", "expected"), [
-    (True, True, ["b"]), (False, True, ["", "b"]), (True, False, ["", "b"])])
-def test_an_older_plan_covers_a_range_under_another_name_if_the_rules_are_as_planned(is_as_planned, in_old_words,
-                                                                                     expected):
-    shown = {"rejected": ["10.96.0.0/12, 203.0.113.0/24 from other hosts"]}
-    assert list(unshown_losses(shown, traffic("", "b"), is_as_planned, in_old_words)) == expected
+@pytest.mark.parametrize(("is_as_planned", "expected"), [(True, ["b"]), (False, ["", "b"])])
+def test_an_older_plan_has_shown_what_it_lists_and_a_range_under_another_name(is_as_planned, expected):
+    listed = ["10.96.0.0/12, 203.0.113.0/24 from other hosts", "a tcp 10.96.0.1:80 from anywhere"]
+    plan = PLAN.read({"plan_format": 4, "losses": {"node1": {"kube_nat_chains": {"rejected": listed}}}}, "plan.json")
+    shown = ShownLosses(plan["losses"]["node1"], plan["losses_in_old_words"])
+    assert list(shown.unshown(traffic("", "a", "b"), is_as_planned)) == expected
+    # Such a plan stored no other losses, and its release accepted them.
+    assert not list(shown.unshown(traffic("b", effects=["untranslated"]), is_as_planned))

@@ -126,7 +126,7 @@ def test_the_preview_is_added_beside_edited_jobs_and_gets_no_secret(top, ci):
     document = yaml.safe_load(text)
     job = document["jobs"]["preview"]["steps"][2]["env"] if ci == "github" else document["nodenet-preview"]["variables"]
     assert json.loads(job["NODENET_VARIABLES"]) == {
-        "nodenet_proposed": ["manifests"], "nodenet_saves": "nodes.tar.gz", "nodenet_refuse": ["dropped", "rejected"],
+        "nodenet_proposed": ["manifests"], "nodenet_saves": "nodes.tar.gz", "nodenet_refuse": ["losses"],
         "nodenet_cluster_file": ["nodes.tar.gz"], "nodenet_cluster_api": None, "nodenet_cluster_objects": None}
     assert additions.to_do[0].startswith("The preview needs nodes.tar.gz")
     assert (PREVIEW_FILES[ci] in additions.to_do[-1]) == (ci == "gitlab")

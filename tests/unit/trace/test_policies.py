@@ -149,7 +149,7 @@ def test_a_comparison_ends_with_its_budget(monkeypatch):
     assert (traffic["complete"], traffic["unfinished"]) == (False, "the budget of 300 steps is used up")
     monkeypatch.setattr(rows, "MOST_STEPS", 300)
     with pytest.raises(NetfilterError, match=r"refuse: not all connections were compared \(the budget of 300 steps"):
-        check_traffic([rules], lambda _rule: "", ["masqueraded"])
+        check_traffic(traffic_of([rules], lambda _rule: ""), ["masqueraded"])
 
 
 def test_the_outside_is_compared_before_single_services():

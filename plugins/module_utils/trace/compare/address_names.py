@@ -13,6 +13,8 @@ from ..evaluate.rule_set import RuleSet
 from ..model.describe import describe_addresses
 from ..model.ranges import Ranges, intersect, intervals, single, subtract, union
 
+_MAX_NAMES = 6
+
 
 class AddressName(NamedTuple):
     """Addresses that users know as one thing."""
@@ -26,6 +28,7 @@ class AddressName(NamedTuple):
     optional: Ranges = ()
     #: Whether these are service addresses, which no host has.
     is_service_range: bool = False
+    is_floating_ip: bool = False
     #: Whether these are the addresses of pods or nodes.
     is_inside: bool = False
     #: The floating IP, pool or blocked range, as its module names it, if the change adds, removes or alters it.
@@ -38,8 +41,10 @@ def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[Address
     Of overlapping names, the first one counts. The addresses of this node and single ones with rules of their own,
     such as cluster IPs, are not mentioned as exceptions.
     """
-    parts = []
+    parts: list[str] = []
     for name in names:
+        if len(parts) > _MAX_NAMES:
+            return f"{', '.join(parts[:_MAX_NAMES])} and more"
         inside = intersect(addresses, name.addresses)
         if not inside:
             continue
@@ -62,11 +67,3 @@ def _size(rules: RuleSet, addresses: Ranges) -> int:
 def containing(addresses: Ranges, names: Sequence[AddressName]) -> AddressName | None:
     """Return the last name of a kind that has all the addresses."""
     return next((name for name in reversed(names) if name.kind and not subtract(addresses, name.addresses)), None)
-
-
-def changed_entries(addresses: Ranges, names: Sequence[AddressName]) -> list[str]:
-    """Return the changed entries that have some of the addresses; none unless they have all of them together."""
-    touched = [name for name in names if name.changed_entry and intersect(addresses, name.addresses)]
-    if subtract(addresses, union(name.addresses for name in touched)):
-        return []
-    return sorted({name.changed_entry for name in touched})

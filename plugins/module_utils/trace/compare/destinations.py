@@ -5,22 +5,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from functools import lru_cache
-from itertools import islice
+from collections.abc import Iterable, Iterator
+from functools import cached_property
 from typing import NamedTuple
 
-from ..evaluate.path import End
-from ..evaluate.rule_set import RuleSet
 from ..model.describe import LOCALHOST, THIS_NODE, describe_endpoint
-from ..model.packets import DESTINATION, STATES, Packets
-from ..model.ranges import ANY, Ranges, intersect, only, single, subtract, union
+from ..model.packets import DESTINATION, Packets
+from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
 from .address_names import AddressName, containing, describe_by_names
 from .difference import TrafficChange
+from .frontends import service_addresses
 from .traffic import RulesChange
-
-#: How many addresses of a range are tried to find out whether it has Services.
-_SAMPLES = 8
 
 
 class Place(NamedTuple):
@@ -43,15 +38,32 @@ def is_translated(change: TrafficChange) -> bool:
 class Destinations:
     """The destinations of one address family."""
 
-    def __init__(self, rules: RulesChange, trace: Callable[[RuleSet, Packets], list[End]]) -> None:
-        self._rules, self._names, self._trace = rules, rules.addresses.names, trace
+    def __init__(self, rules: RulesChange) -> None:
+        self._rules, self._names = rules, rules.addresses.names
         self._ranges = [name for name in self._names if name.is_service_range]
         #: The names of all but ranges of service addresses.
         self.other_names = [name for name in self._names if not name.is_service_range]
         #: The addresses of pods and nodes, as far as they are known.
         self.inside = union([rules.addresses.pods, rules.before.local,
                              *(name.addresses for name in self._names if name.is_inside)])
-        self._has_services = lru_cache(maxsize=None)(self._find_services)
+        self.floating_ips = union(name.addresses for name in self._names if name.is_floating_ip)
+
+    @cached_property
+    def without_hosts(self) -> Ranges:
+        """The addresses of Services, and the ranges for them. A range with pods or nodes is none for Services."""
+        with_hosts = union([self.inside, self._rules.surroundings.networks])
+        ranges = [name.addresses for name in self._ranges
+                  if self._has_services(name) and not intersect(name.addresses, self.inside)]
+        return subtract(union([self.of_services, *ranges]), with_hosts)
+
+    @cached_property
+    def of_services(self) -> Ranges:
+        """The addresses that Services have before or after the change."""
+        rules = self._rules
+        return union([rules.addresses.virtual, service_addresses(rules.before), service_addresses(rules.after)])
+
+    def _has_services(self, name: AddressName) -> bool:
+        return bool(intersect(name.addresses, self.of_services))
 
     def are_service_addresses(self, addresses: Ranges) -> bool:
         """Return whether all addresses are known to be those of Services, or in a range for them."""
@@ -109,7 +121,7 @@ class Destinations:
         title = _title(name, text, is_most)
         if not self._has_services(name):
             return Place(text, title)
-        if intersect(name.addresses, self.inside):
+        if subtract(name.addresses, self.without_hosts):
             return Place(text, f"{title} except its Services")
         unused = "unused addresses and ports of the" if is_most else "unused ports of"
         return Place(text, f"{unused} {title}", is_unused=True)
@@ -125,15 +137,6 @@ class Destinations:
                 rest = subtract(rest, inside)
         if rest:
             yield change._replace(who=change.who.restrict(DESTINATION, rest))
-
-    def _find_services(self, name: AddressName) -> bool:
-        """Return whether the old or new rules translate an address of a range, other than a floating IP."""
-        if intersect(name.addresses, self._rules.addresses.virtual):
-            return True
-        addresses = subtract(name.addresses, union(other.addresses for other in self.other_names if other.kind))
-        return any(end.branch.original for rules in (self._rules.after, self._rules.before)
-                   for address in islice(rules.named_addresses(addresses), _SAMPLES)
-                   for end in self._trace(rules, Packets(destination=single(address), state=single(STATES["NEW"]))))
 
 
 def _title(name: AddressName, text: str, is_most: bool) -> str:

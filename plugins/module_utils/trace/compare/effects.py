@@ -38,10 +38,13 @@ class Effect(TextEnum):
     REFUSED = "refused"
 
 
+#: The value of the option ``refuse`` for all changes that are losses, whatever their effect.
+LOSSES = "losses"
+REFUSABLE = [*(effect.value for effect in Effect), LOSSES]
 STOPS = frozenset({Effect.DROPPED, Effect.REJECTED})
 _RESULTS = {DROP: Effect.DROPPED, REJECT: Effect.REJECTED}
 #: Differences between shares that come from rounding in the kernel are smaller.
-_TOLERANCE = 0.001
+TOLERANCE = 0.001
 
 
 def result_of(outcome: Outcome) -> Effect:
@@ -56,7 +59,7 @@ def effects(before: Shares, after: Shares, is_unused: bool = False) -> tuple[Eff
 
     def grows(*results: Effect) -> bool:
         old, new = (_share(shares, lambda outcome: result_of(outcome) in results) for shares in (before, after))
-        return new > old + _TOLERANCE
+        return new > old + TOLERANCE
 
     changes = set(filter(grows, (*STOPS, Effect.UNKNOWN, Effect.DELIVERED)))
     if not _loses(before, after) and changes & STOPS:
@@ -89,7 +92,7 @@ def new_sources(shares: Shares) -> set[str]:
 def _loses(before: Shares, after: Shares) -> bool:
     """Return whether fewer connections arrive."""
     old, new = (_share(shares, lambda one: one.verdict == ACCEPT) for shares in (before, after))
-    return new < old - _TOLERANCE
+    return new < old - TOLERANCE
 
 
 def _share(shares: Shares, applies: Callable[[Outcome], bool]) -> float:
@@ -105,7 +108,7 @@ def _source_effects(before: Shares, after: Shares) -> set[Effect]:
         for (outcome, share), field in product(shares.items(), fields):
             growth[field, getattr(outcome, field)] += sign * share
     return {Effect.MASQUERADED if source else Effect.UNMASQUERADED
-            for (_field, source), share in growth.items() if share > _TOLERANCE}
+            for (_field, source), share in growth.items() if share > TOLERANCE}
 
 
 def _endpoints(shares: Shares) -> dict[object, float]:

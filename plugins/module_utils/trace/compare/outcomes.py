@@ -63,8 +63,7 @@ class Side(NamedTuple):
     def foreign_sources(self) -> list[str]:
         """Return the source addresses that forwarded connections get, and that the node does not have."""
         sources = {outcome.new_source for outcome in self.shares if not outcome.address} - {""}
-        return sorted(source for source in sources if own_addresses(self.rules) and _addresses_of(source)
-                      and not intersect(_addresses_of(source), self.rules.local))
+        return sorted(source for source in sources if foreign_address(self.rules, source))
 
     def _ordered(self) -> list[tuple[Outcome, float]]:
         return sorted(self.shares.items(), key=lambda item: (-round(100 * item[1], 1), self._endpoint(item[0])))
@@ -120,6 +119,12 @@ class Side(NamedTuple):
 def own_addresses(rules: RuleSet) -> Ranges:
     """Return the addresses that masquerading can choose from."""
     return subtract(subtract(rules.local, LOOPBACK[rules.family]), _LINK_LOCAL)
+
+
+def foreign_address(rules: RuleSet, source: str) -> Ranges:
+    """Return the addresses of a new source if the node is known to have none of them; otherwise none."""
+    addresses = _addresses_of(source)
+    return addresses if own_addresses(rules) and not intersect(addresses, rules.local) else ()
 
 
 def as_masquerading(rules: RuleSet, source: str) -> str:

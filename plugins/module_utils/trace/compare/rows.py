@@ -13,16 +13,20 @@ from ...netfilter.errors import NetfilterError
 from ..evaluate.path import End, trace
 from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
-from ..model.describe import THIS_NODE, describe_protocol, describe_sources
+from ..model.describe import LOCALHOST, THIS_NODE, describe_addresses, describe_protocol, describe_sources
 from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget
 from ..model.packets import DESTINATION, SOURCE, Packets
 from ..model.ranges import Ranges, complement, intersect, only, subtract, union
-from .address_names import changed_entries, describe_by_names
+from ..model.values import LOOPBACK
+from .address_names import describe_by_names
 from .classes import Outcome, Shares, differs_for_others
 from .deciding_chains import chains_by_receiver
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
-from .effects import STOPS, Effect, effects
+from .effects import Effect, effects, result_of
+from .entries import explaining_entries
+from .frontends import FrontendChange, has_frontend
+from .losses import Failure, LossJudge, Part
 from .outcomes import Side, as_masquerading
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
 
@@ -32,22 +36,45 @@ _MAX_CHANGES = 100
 class _Row(NamedTuple):
     """Connections to one destination that change in the same way."""
 
+    family: str
     service: str
-    protocol: str
+    protocol: Ranges
     place: Place
     effects: tuple[Effect, ...]
-    before: str
-    after: str
+    #: What the outcomes have that the effects are about.
+    before: frozenset[object]
+    after: frozenset[object]
+
+
+class _Content(NamedTuple):
+    """The connections of a row."""
+
+    comparison: _Comparison
+    changes: Sequence[TrafficChange]
+    #: Those that fail after the change, each with whether this node opens them. Only the lost ones, if there are any.
+    failing: Sequence[tuple[Part, bool]]
+
+    @property
+    def is_loss(self) -> bool:
+        """Whether connections fail that could work before."""
+        return any(part.is_loss for part, _from_node in self.failing)
 
 
 class _Comparison:
     """Compares the rules of one address family. The traces that describe the changes count towards the budget."""
 
-    def __init__(self, rules: RulesChange, limit: int, budget: Budget) -> None:
-        self.rules, self._summaries = rules, Summaries(budget)
+    def __init__(self, rules: RulesChange, service_of: Callable[[str], str], limit: int, budget: Budget) -> None:
+        self.rules, self.service_of, self._summaries = rules, service_of, Summaries(budget)
         self.changes, self.unfinished = compare_traffic(rules.before, rules.after, limit, rules.changed_sets,
                                                         self._summaries)
-        self.destinations = Destinations(rules, self.trace)
+        self.destinations = Destinations(rules)
+        self.judge = LossJudge(rules, self.destinations)
+
+    def content(self, row: _Row, changes: Sequence[TrafficChange]) -> _Content:
+        """Return the changes of a row with their failures."""
+        failing = [(part, change.from_node) for change in changes
+                   for part in self.judge.failing_parts(change, row.service)]
+        return _Content(self, changes, [pair for pair in failing if pair[0].is_loss] or failing)
 
     def trace(self, rules: RuleSet, packets: Packets, from_node: bool = False) -> list[End]:
         """Return the ends of connections with their steps; none if that exceeds a limit."""
@@ -76,33 +103,45 @@ def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
     """
     budget = budget or Budget(MOST_STEPS)
     try:
-        comparisons = [_Comparison(rules, limit, budget) for rules in changes]
+        comparisons = [_Comparison(rules, service_of, limit, budget) for rules in changes]
     except NetfilterError as error:
-        return {"count": 0, "complete": False, "unfinished": str(error), "effects": {}, "changes": []}
-    rows = {row: (comparison, found) for comparison in comparisons
-            for row, found in _rows(comparison, service_of).items()}
-    ordered = sorted(rows, key=lambda row: (list(Effect).index(row.effects[0]), row.service, row.place.text))
-    described = [_change(row, *rows[row]) for row in ordered[:_MAX_CHANGES]]
+        return {"count": 0, "complete": False, "unfinished": str(error), "losses": 0, "effects": {}, "changes": []}
+    rows = [(row, comparison.content(row, its_changes)) for comparison in comparisons
+            for row, its_changes in _rows(comparison).items()]
+    rows.sort(key=lambda pair: (not pair[1].is_loss, list(Effect).index(pair[0].effects[0]), pair[0].service,
+                                pair[0].place.text))
+    described = [_change(row, content) for row, content in rows[:_MAX_CHANGES]]
     unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), "")
     return {"count": len(rows), "complete": not unfinished, "unfinished": unfinished,
-            "effects": dict(Counter(effect.value for row in rows for effect in row.effects)), "changes": described}
+            "losses": sum(content.is_loss for _row, content in rows),
+            "effects": dict(Counter(effect.value for row, _content in rows for effect in row.effects)),
+            "changes": described}
 
 
-def _rows(comparison: _Comparison, service_of: Callable[[str], str]) -> dict[_Row, list[TrafficChange]]:
-    """Return the changes by their texts. Those in one row differ only in the sources of the connections."""
+def _rows(comparison: _Comparison) -> dict[_Row, list[TrafficChange]]:
+    """Return the changes by row. Those in one row differ only in the sources of the connections."""
     rows: dict[_Row, list[TrafficChange]] = {}
-    for change, service in comparison.destinations.merged(_named(comparison, service_of)):
+    for change, service in comparison.destinations.merged(_named(comparison)):
         packets = change.who.packets
         is_service_address = bool(service) or comparison.destinations.are_service_addresses(packets.destination)
         has_no_host = is_service_address and not intersect(packets.destination, comparison.rules.before.local)
         its_effects = effects(change.before, change.after, has_no_host)
-        place = comparison.destinations.place(change, service)
-        before, after = comparison.sides(change, place)
-        row = _Row(service, describe_protocol(packets.protocol), place, its_effects,
-                   before.text(after, its_effects), after.text(before, its_effects))
+        protocol = packets.protocol if only(packets.protocol) is not None else ()
+        row = _Row(comparison.rules.before.family, service, protocol, comparison.destinations.place(change, service),
+                   its_effects, _concerned(change.before, its_effects), _concerned(change.after, its_effects))
         rows.setdefault(row, []).append(change)
     _join_parts(rows, comparison.destinations)
     return rows
+
+
+def _concerned(shares: Shares, its_effects: Sequence[Effect]) -> frozenset[object]:
+    """Return the receivers with their shares in percent, and the new sources if an effect is about them."""
+    has_sources = Effect.MASQUERADED in its_effects or Effect.UNMASQUERADED in its_effects
+    percents: dict[object, float] = {}
+    for outcome, share in shares.items():
+        key = result_of(outcome), outcome.address, outcome.port, outcome.new_source if has_sources else ""
+        percents[key] = percents.get(key, 0) + 100 * share
+    return frozenset((key, round(percent)) for key, percent in percents.items())
 
 
 def _join_parts(rows: dict[_Row, list[TrafficChange]], destinations: Destinations) -> None:
@@ -121,9 +160,9 @@ def _join_parts(rows: dict[_Row, list[TrafficChange]], destinations: Destination
                 del rows[row]
 
 
-def _named(comparison: _Comparison, service_of: Callable[[str], str]) -> Iterator[tuple[TrafficChange, str]]:
+def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
     """Yield the changes that somebody can notice, each with the service that it is about."""
-    rules = comparison.rules
+    rules, service_of = comparison.rules, comparison.service_of
     has_services = any(service_of(rule) for side in (rules.after, rules.before) for model in side.models.values()
                        for texts in model.expanded().values() for rule in texts)
     for change in comparison.changes:
@@ -131,9 +170,17 @@ def _named(comparison: _Comparison, service_of: Callable[[str], str]) -> Iterato
         if change.before == change.after or _stays_in_pod(change):
             continue
         change = _narrowed_to_endpoints(change)
-        service = service_of(change.rule) or (_service_on_path(comparison, change, service_of) if has_services else "")
+        service = service_of(change.rule) or (_service_on_path(comparison, change) if has_services else "")
+        if service and not _goes_to_frontend(change, comparison):
+            # The rule of a node port has selected these connections by their port, but they pass the node.
+            change, service = change._replace(rule=""), ""
         if service or subtract(change.who.packets.destination, rules.addresses.virtual) or is_translated(change):
             yield change, service
+
+
+def _goes_to_frontend(change: TrafficChange, comparison: _Comparison) -> bool:
+    addresses = subtract(change.who.packets.destination, comparison.rules.before.local)
+    return is_translated(change) or not subtract(addresses, comparison.destinations.of_services)
 
 
 def _noticeable(shares: Shares, rules: RulesChange) -> Shares:
@@ -166,8 +213,9 @@ def _stays_in_pod(change: TrafficChange) -> bool:
     return not change.from_node and packets.source == packets.destination and only(packets.source) is not None
 
 
-def _service_on_path(comparison: _Comparison, change: TrafficChange, service_of: Callable[[str], str]) -> str:
+def _service_on_path(comparison: _Comparison, change: TrafficChange) -> str:
     """Return the service whose rules the connections match, if it is the same for all of them."""
+    service_of = comparison.service_of
     for rules in (comparison.rules.after, comparison.rules.before):
         found = {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
                  for _verdict, branch in comparison.trace(rules, change.who.packets, change.from_node)}
@@ -176,25 +224,58 @@ def _service_on_path(comparison: _Comparison, change: TrafficChange, service_of:
     return ""
 
 
-def _change(row: _Row, comparison: _Comparison, changes: Sequence[TrafficChange]) -> dict[str, Any]:
+def _change(row: _Row, content: _Content) -> dict[str, Any]:
+    comparison, changes, _failing = content
     rules, first = comparison.rules, changes[0]
-    sides = comparison.sides(first, row.place)
+    old, new = comparison.sides(first, row.place)
     before, after = (side.outcomes(chains_by_receiver(comparison.trace(side.rules, first.who.packets, first.from_node)))
-                     for side in sides)
+                     for side in (old, new))
     if len(changes) > 1:
         _note_masqueraded_clients(rules, before, [(change, change.before) for change in changes])
         _note_masqueraded_clients(rules, after, [(change, change.after) for change in changes])
     subject, source, connections = _connections(row, comparison, changes)
-    receivers = union(change.who.packets.destination for change in changes)
-    entries = changed_entries(receivers, rules.addresses.names) or changed_entries(_senders(changes)[0],
-                                                                                   rules.addresses.names)
-    foreign = sorted(set(sides[1].foreign_sources()) - set(sides[0].foreign_sources()))
-    optional = {"unused": row.place.is_unused, "entries": [] if row.service else entries, "foreign_sources": foreign}
-    return {"subject": subject, "service": row.service, "protocol": row.protocol, "destination": row.place.text,
-            "source": source, "effects": [effect.value for effect in row.effects], "before": before, "after": after,
-            "text": f"{connections}: {row.before} → {row.after}{_condition(changes)}",
-            "loss": bool(foreign) or _is_loss(row, first, subtract(receivers, comparison.destinations.inside)),
-            **{key: value for key, value in optional.items() if value}}
+    lost = [part for part, _from_node in content.failing if part.is_loss]
+    optional = {"unused": row.place.is_unused,
+                "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
+                "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
+                **_frontend(row, comparison, first), **_failure(content)}
+    return {"subject": subject, "service": row.service, "family": row.family,
+            "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
+            "effects": [effect.value for effect in row.effects], "before": before, "after": after,
+            "text": f"{connections}: {old.text(new, row.effects)} → {new.text(old, row.effects)}{_condition(changes)}",
+            "loss": content.is_loss, **{key: value for key, value in optional.items() if value}}
+
+
+def _frontend(row: _Row, comparison: _Comparison, change: TrafficChange) -> dict[str, Any]:
+    """Return address and port of a service's frontend, and whether it comes or goes. A node port has no address."""
+    rules, packets = comparison.rules, change.who.packets
+    if not row.service or only(packets.destination_port) is None:
+        return {}
+    had, has = (any(outcome.address for outcome in shares)
+                or has_frontend(side, row.service, packets, comparison.service_of)
+                for side, shares in ((rules.before, change.before), (rules.after, change.after)))
+    address = describe_addresses(rules.before, packets.destination)
+    if not subtract(packets.destination, rules.before.local):
+        is_localhost = row.place.wider and not subtract(packets.destination, LOOPBACK[row.family])
+        address = LOCALHOST if is_localhost else ""
+    frontend = FrontendChange.KEPT if had == has else FrontendChange.ADDED if has else FrontendChange.REMOVED
+    return {"address": address, "port": packets.destination_port[0], "frontend": frontend.value}
+
+
+def _failure(content: _Content) -> dict[str, Any]:
+    """Return why connections fail after the change, which kinds of clients have them, and the hosts that they lose."""
+    if not content.failing:
+        return {}
+    rules, failure = content.comparison.rules, content.failing[0][0].failure
+    remote, pods = union(part.clients for part, from_node in content.failing if not from_node), rules.addresses.pods
+    clients = {"pods": intersect(remote, pods) if pods else remote, "outside": subtract(remote, pods),
+               THIS_NODE: any(from_node for _part, from_node in content.failing)}
+    hosts = union(part.hosts for part, _from_node in content.failing)
+    covered = intersect(rules.surroundings.networks, content.comparison.judge.pooled)
+    hosts = covered if intersect(hosts, covered) else intersect(hosts, content.comparison.judge.pooled)
+    return {"failure": failure.value, "failing_clients": [kind for kind, has_kind in clients.items() if has_kind],
+            "covered_hosts": describe_addresses(rules.before, hosts) if hosts and failure == Failure.UNMASQUERADED
+            else ""}
 
 
 def _connections(row: _Row, comparison: _Comparison, changes: Sequence[TrafficChange]) -> tuple[str, str, str]:
@@ -207,7 +288,8 @@ def _connections(row: _Row, comparison: _Comparison, changes: Sequence[TrafficCh
         senders = describe_by_names(rules.before, remote, comparison.destinations.other_names)
     if senders:
         source = f"{senders}, {THIS_NODE}" if from_node else senders
-    protocol = "" if row.protocol in ("", "tcp") else f"/{row.protocol}"
+    protocol = describe_protocol(row.protocol)
+    protocol = "" if protocol in ("", "tcp") else f"/{protocol}"
     if senders and not (row.service or title):
         everybody = f"{senders} and {THIS_NODE}" if from_node else senders
         return f"{senders} to {destination}", source, f"{everybody} to {destination}{protocol}"
@@ -221,16 +303,6 @@ def _condition(changes: Sequence[TrafficChange]) -> str:
         return ""
     assumption = min(changes[0].who.assumptions)[0]
     return f" (depends on {assumption.subject or assumption.text})"
-
-
-def _is_loss(row: _Row, change: TrafficChange, outside: Ranges) -> bool:
-    """Return whether connections fail that could work before. ``outside``: the receivers that are no pods or nodes."""
-    if row.place.is_unused or (row.service and not is_translated(change)):
-        return False
-    if Effect.UNMASQUERADED in row.effects:
-        # The outside usually has no route to pods.
-        return bool(outside) and not is_translated(change)
-    return not {*STOPS, Effect.UNTRANSLATED}.isdisjoint(row.effects)
 
 
 def _note_masqueraded_clients(rules: RulesChange, outcomes: Sequence[dict[str, Any]],

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple, TypedDict
 from ..evaluate.rule_set import RuleSet
 from ..model.ranges import ANY, Ranges
 from .address_names import AddressName
+from .pools import Pools
+from .surroundings import Surroundings
 
 #: The label of connections to a port of the node that an endpoint no longer gets.
 PORT_CLOSES = "the port closes"
@@ -37,6 +39,9 @@ class RulesChange(NamedTuple):
     #: The names of ipsets that differ.
     changed_sets: Collection[str] = ()
     addresses: KnownAddresses = KnownAddresses()
+    surroundings: Surroundings = Surroundings()
+    #: The pools of a table of Calico that these rules lack, and that does not change.
+    pools: Pools | None = None
 
 
 class TrafficEffects(TypedDict):
@@ -46,6 +51,8 @@ class TrafficEffects(TypedDict):
     complete: bool
     #: Why the comparison is not complete.
     unfinished: str
+    #: The number of changes that are losses. They are the first of ``changes``.
+    losses: int
     #: The number of changes by effect.
     effects: dict[str, int]
     changes: list[dict[str, Any]]

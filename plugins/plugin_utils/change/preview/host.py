@@ -23,7 +23,7 @@ from ....module_utils.messages import short_repr
 from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.node_state.without_rules import state_without_rules
-from ....module_utils.trace.compare.effects import Effect
+from ....module_utils.trace.compare.effects import REFUSABLE
 from ...common.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ...common.bundles.saves import find_node
 from ...common.bundles.states import saved_state
@@ -32,13 +32,13 @@ from ...common.cluster.host_nodes import node_candidates
 from ...common.cluster.pod_names import name_endpoints
 from ...common.option_variables import rewrite_messages
 from ...common.report.pending import FINISHED
-from ...common.report.results import OUTLOOK, Recorder
+from ...common.report.results import OUTLOOK, REFUSED_EFFECTS, Recorder
 from ...common.settings import KUBE_PROXY, Options, Variables, audited_modules
 from ...common.vault import use_vault_passwords
 from ..modules import NodeModules
 from .placeholders import mark_placeholders
 from .scope import SERVICE_KINDS
-from .stored import NODES_FILE, OBJECT_FILES, REFUSED_EFFECTS, PreviewFacts, read_facts
+from .stored import NODES_FILE, OBJECT_FILES, PreviewFacts, read_facts
 from .variables import saves_path
 
 #: What would make a run write or store something, or treat the node as if kube-proxy and Felix were stopped.
@@ -101,10 +101,10 @@ class _PreviewHost:
         return {**results, OUTLOOK: response[OUTLOOK]} if OUTLOOK in response else results
 
     def _refused(self) -> list[str]:
-        effects, known = check_type_list(self._variables.get("nodenet_refuse") or []), [item.value for item in Effect]
+        effects = check_type_list(self._variables.get("nodenet_refuse") or [])
         for effect in effects:
-            if effect not in known:
-                raise ValueError(f"nodenet_refuse: {short_repr(effect)} is not one of {', '.join(known)}")
+            if effect not in REFUSABLE:
+                raise ValueError(f"nodenet_refuse: {short_repr(effect)} is not one of {', '.join(REFUSABLE)}")
         return list(map(str, effects))
 
     def _validated(self, module: str, options: Options) -> dict[str, Any]:

@@ -13,8 +13,6 @@ from typing import Any, NamedTuple
 OBJECT_FILES = ("same.json.gz", "before.json.gz", "after.json.gz")
 NODES_FILE = "nodes.json.gz"
 FACTS_FILE = "facts.json"
-#: The key of a module's recorded result with the effects that must not occur.
-REFUSED_EFFECTS = "refused_effects"
 
 
 class PreviewFacts(NamedTuple):

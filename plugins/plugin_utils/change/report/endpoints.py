@@ -13,8 +13,6 @@ from typing import Any
 from ....module_utils.kube_proxy.review.outline import Change
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.diff_entry import DiffEntry, Section
-from ....module_utils.trace.compare.traffic import subject_of
-from ...common.report.traffic import PLAN
 
 
 def review_diff(changes: Collection[Change], limit: int) -> list[DiffEntry]:
@@ -46,23 +44,17 @@ def review_counts(changes: Iterable[Change]) -> dict[str, dict[str, int]]:
 def review_traffic(traffic: Mapping[str, Any] | None, changes: Collection[Change],
                    moved: Collection[str]) -> dict[str, Any] | None:
     """Return the effects on connections without those that other endpoints explain."""
-    return without_moved(traffic, changes, moved) if traffic and changes else None
+    return without_moved(traffic, changes, moved) if traffic and (changes or traffic.get("losses")) else None
 
 
 def without_moved(traffic: Mapping[str, Any], changes: Collection[Change], moved: Collection[str]) -> dict[str, Any]:
-    """Return a field ``traffic`` without the services in which only endpoints move."""
+    """Return a field ``traffic`` without the services in which only endpoints move. Their losses stay."""
     only_moved = set(moved) - {one.subject for one in changes}
     kept, effects = [], Counter(traffic["effects"])
     for one in traffic["changes"]:
-        if one.get("service") in only_moved:
+        if one.get("service") in only_moved and not one.get("loss"):
             effects -= Counter(one["effects"])
         else:
             kept.append(one)
     return {**traffic, "changes": kept, "effects": dict(effects),
             "count": traffic["count"] - len(traffic["changes"]) + len(kept)}
-
-
-def harmful_effects(traffic: Mapping[str, Any] | None) -> set[tuple[str, str]]:
-    """Return each harmful effect with its service or destination."""
-    return {(PLAN.effects[effect], subject_of(one))
-            for one in (traffic or {}).get("changes", ()) for effect in one["effects"] if effect in PLAN.harmful}

@@ -5,32 +5,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.model.describe import THIS_NODE
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
+from ...common.report.values import first_of
+from .lines import HostChange, SummaryLine, foreign_source_warning
 
 _STOPPED = {"drop": "dropped", "reject": "rejected"}
-
-
-class SummaryLine(NamedTuple):
-    """One change across all hosts."""
-
-    text: str
-    hosts: Sequence[str]
-    #: Whether connections fail that could work before.
-    is_loss: bool = False
-    warning: str = ""
-
-    @property
-    def sentence(self) -> str:
-        """The text with the warning."""
-        return f"{self.text}. Warning: {self.warning}" if self.warning else self.text
 
 
 class Outlook(NamedTuple):
@@ -53,63 +42,88 @@ class Outlook(NamedTuple):
         return ((entry, old.get(entry), new.get(entry)) for entry in {**old, **new} if old.get(entry) != new.get(entry))
 
 
-#: The changes of connections that each entry explains.
-Explained = Mapping[str, Sequence[Change]]
+def entry_lines(outlooks: Mapping[str, Outlook],
+                rows: Sequence[HostChange]) -> tuple[list[SummaryLine], list[HostChange]]:
+    """Return the lines about floating IPs, pools and blocked ranges, and the changes that they do not stand for."""
+    by_entry = _by_entry(rows)
+    lines: list[SummaryLine] = []
+    explained: set[int] = set()
 
+    def changes_of(entry: str, hosts: Iterable[str], is_its: Callable[[Change], bool]) -> list[Change]:
+        its_rows = [row for row in by_entry.get(entry, ()) if is_its(row.change) and not {*hosts}.isdisjoint(row.hosts)]
+        explained.update(id(row) for row in its_rows)
+        return [row.change for row in its_rows]
 
-def entry_lines(outlooks: Mapping[str, Outlook], explained: Explained) -> Iterator[SummaryLine]:
-    """Yield the lines about floating IPs, pools and blocked ranges."""
-    for floating_ip in _floating_ips(outlooks):
-        yield from floating_ip.lines(explained.get(floating_ip.address, ()))
+    for floating_ip in _floating_ips(outlooks, by_entry):
+        if floating_ip.has_line:
+            lines.append(floating_ip.line(changes_of(floating_ip.address, outlooks, lambda _change: True)))
+    # A pool and a range can have the same network.
     for (pool, old, new), hosts in _hosts_by_change(outlooks, POOLS).items():
-        yield _pool_line(pool, old, new, {host: outlooks[host] for host in hosts}, explained.get(pool, ()))
+        changes = changes_of(pool, hosts, lambda change: not change.is_loss or change.failure != Failure.STOPPED)
+        lines.append(_pool_line(pool, old, new, {host: outlooks[host] for host in hosts}, changes))
     for (network, old, new), hosts in _hosts_by_change(outlooks, BLOCKED_RANGES).items():
-        yield _range_line(network, old, new, hosts, explained.get(network, ()))
+        changes = changes_of(network, hosts, lambda change: not change.is_loss or change.failure == Failure.STOPPED)
+        lines.append(_range_line(network, old, new, hosts, changes))
+    return lines, [row for row in rows if id(row) not in explained]
 
 
-def taken_over(outlooks: Mapping[str, Outlook]) -> frozenset[str]:
+def taken_over(outlooks: Mapping[str, Outlook], rows: Sequence[HostChange]) -> frozenset[str]:
     """Return the floating IPs that leave a host, and that another host can receive."""
-    return frozenset(floating_ip.address for floating_ip in _floating_ips(outlooks)
-                     if floating_ip.left and floating_ip.after and not floating_ip.misdirection())
+    return frozenset(floating_ip.address for floating_ip in _floating_ips(outlooks, _by_entry(rows))
+                     if floating_ip.left and floating_ip.after and not floating_ip.obstacle())
 
 
-def foreign_source_warning(changes: Iterable[Change]) -> str:
-    """Return a warning if connections get a source address that their node does not have."""
-    sources = sorted({source for change in changes for source in change.foreign_sources})
-    return f"the node does not have {', '.join(sources)}, so replies go elsewhere" if sources else ""
+def _by_entry(rows: Iterable[HostChange]) -> dict[str, list[HostChange]]:
+    by_entry: dict[str, list[HostChange]] = {}
+    for row in rows:
+        for entry in row.change.entries:
+            by_entry.setdefault(entry, []).append(row)
+    return by_entry
 
 
 class _FloatingIP:
     """One floating IP on all hosts."""
 
-    def __init__(self, address: str, outlooks: Mapping[str, Outlook]) -> None:
-        self.address, self._outlooks = address, outlooks
+    def __init__(self, address: str, outlooks: Mapping[str, Outlook], rows: Sequence[HostChange]) -> None:
+        self.address, self._outlooks, self._rows = address, outlooks, rows
         #: The pod by host.
         self.before, self.after = (
             {host: pod for host, outlook in outlooks.items()
              if (pod := getattr(outlook, side).get(FLOATING_IPS, {}).get(address))} for side in ("before", "after"))
         self.left = [host for host in self.before if host not in self.after]
         self._joined = [host for host in self.after if host not in self.before]
+        self._has_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
+        #: Whether the floating IP changes, or hosts disagree about its pod.
+        self.has_line = self.before != self.after or len(set(self.after.values())) > 1
         #: The hosts whose route to the address is unknown.
         self._unchecked = [host for host, outlook in outlooks.items()
                            if not (outlook.has_all_routes or host in self.before or host in self.after)]
 
-    def lines(self, changes: Sequence[Change]) -> Iterator[SummaryLine]:
-        """Yield a line if the floating IP changes, or if hosts disagree about its pod."""
-        has_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
+    def line(self, changes: Sequence[Change]) -> SummaryLine:
+        """Return what happens to the floating IP."""
         events = [self._movement()] if self.left or self._joined else []
-        if has_other_pod:
-            pods = ", ".join(dict.fromkeys(self.after[host] for host in has_other_pod))
-            events.append(f"leads to the pod {pods} on {compact_hosts(has_other_pod)}")
-        if not events and len(set(self.after.values())) > 1:
-            events.append("stays as it is")
-        if events:
-            is_loss = any(change.is_loss for change in changes) or bool(self.left and self.misdirection())
-            yield SummaryLine(f"floating IP {self.address} {', and '.join(events)}",
-                              [*self.left, *self._joined, *has_other_pod] or list(self.after), is_loss, self._warning())
+        if self._has_other_pod:
+            pods = ", ".join(dict.fromkeys(self.after[host] for host in self._has_other_pod))
+            events.append(f"leads to the pod {pods} on {compact_hosts(self._has_other_pod)}")
+        is_loss = any(change.is_loss for change in changes) or bool(self.left and self.obstacle())
+        return SummaryLine(f"floating IP {self.address} {', and '.join(events) or 'stays as it is'}",
+                           [*self.left, *self._joined, *self._has_other_pod] or list(self.after), is_loss,
+                           self._warning())
 
-    def misdirection(self) -> str:
-        """Return what leads the address to a host that will not have its rules; empty if nothing is known to."""
+    def obstacle(self) -> str:
+        """Return why connections will not reach the pod, or get no replies; empty if nothing is known to do that."""
+        return next(filter(None, map(self._failure_on, self.after)), "") or self._misdirection()
+
+    def _failure_on(self, host: str) -> str:
+        changes = [row.change for row in self._rows if host in row.hosts and row.change.source != THIS_NODE
+                   and row.change.destination == self.address]
+        if any(change.failure == Failure.REMOTE_POD for change in changes):
+            return f"its pod is not on {host}, so clients outside get no replies"
+        is_delivered = any(outcome.endpoint for change in changes for outcome in change.after)
+        return f"a rule on {host} stops the connections to its pod" if changes and not is_delivered else ""
+
+    def _misdirection(self) -> str:
+        """Return what leads the address to a host that will not have its rules."""
         others = {host: outlook for host, outlook in self._outlooks.items() if host not in self.after}
         if owners := [host for host, outlook in others.items() if self.address in outlook.addresses]:
             return f"it is an address of {compact_hosts(owners)}"
@@ -131,8 +145,8 @@ class _FloatingIP:
             return "no node of this plan will have it"
         if len(self.after) > 1:
             return f"{len(self.after)} nodes will have it: {compact_hosts(list(self.after))}"
-        if misdirection := self.misdirection():
-            return misdirection
+        if obstacle := self.obstacle():
+            return obstacle
         if (self.left or self._joined) and self._unchecked:
             return (f"the routes on {compact_hosts(self._unchecked)} are too many to check. Make sure that they lead "
                     f"it to {next(iter(self.after))}")
@@ -158,10 +172,11 @@ class _FloatingIP:
         return gateways
 
 
-def _floating_ips(outlooks: Mapping[str, Outlook]) -> Iterator[_FloatingIP]:
+def _floating_ips(outlooks: Mapping[str, Outlook],
+                  by_entry: Mapping[str, Sequence[HostChange]]) -> Iterator[_FloatingIP]:
     addresses = {address: None for outlook in outlooks.values() for side in (outlook.before, outlook.after)
                  for address in side.get(FLOATING_IPS, {})}
-    return (_FloatingIP(address, outlooks) for address in addresses)
+    return (_FloatingIP(address, outlooks, by_entry.get(address, ())) for address in addresses)
 
 
 def _hosts_by_change(outlooks: Mapping[str, Outlook], kind: str) -> dict[tuple[str, str | None, str | None], list[str]]:
@@ -181,11 +196,24 @@ def _pool_line(pool: str, old: str | None, new: str | None, outlooks: Mapping[st
         text = f"pool {pool} is removed from {hosts}"
     else:
         text = f"pool {pool} is {'now' if new else 'no longer'} masqueraded on {hosts}"
-    if any(change.is_loss and "unmasqueraded" in change.effects for change in changes):
-        text += ": pods reach the outside with their own addresses"
+    lost = [change for change in changes if change.is_loss]
+    if old is None:
+        text += _consequence_of_new(pool, lost, outlooks.values())
+    elif lost:
+        text += "; its pods lose the outside, unless that has a route to them"
     warnings = [foreign_source_warning(changes), _outside_cluster_cidr(pool, outlooks.values()) if old is None else ""]
-    return SummaryLine(text, list(outlooks), any(change.is_loss for change in changes),
-                       "; ".join(filter(None, warnings)))
+    return SummaryLine(text, list(outlooks), bool(lost), "; ".join(filter(None, warnings)))
+
+
+def _consequence_of_new(pool: str, lost: Sequence[Change], outlooks: Iterable[Outlook]) -> str:
+    if lost:
+        covered = first_of(filter(None, (change.covered_hosts for change in lost)))
+        return f"; it no longer counts as the outside, so pods lose the hosts in {covered or pool}"
+    for outlook in outlooks:
+        old = [network_ranges(cidr) for cidr in outlook.before.get(POOLS, {}) if (":" in cidr) == (":" in pool)]
+        if subtract(network_ranges(pool), union(old)):
+            return "; its addresses no longer count as the outside"
+    return ""
 
 
 def _outside_cluster_cidr(pool: str, outlooks: Iterable[Outlook]) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 
 from ....module_utils.finding import UNKNOWN
 from ....module_utils.kube_proxy.review.outline import Change
+from ....module_utils.trace.compare.effects import LOSSES
 from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import (
     Group,
@@ -24,12 +25,14 @@ from ...common.report.groups import (
     sort_groups,
     traffic_key,
 )
+from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import OUTLOOK, error_of
-from ...common.report.values import first_of
-from ..losses import shown_losses
+from ...common.report.traffic import PLAN, add_traffic, read_traffic
+from ..losses import loss_keys
 from ..review import change_keys, stored_review
-from .endpoints import harmful_effects, review_counts, review_diff, review_traffic, without_moved
-from .entry_lines import Outlook, SummaryLine, taken_over
+from .endpoints import review_counts, review_diff, review_traffic, without_moved
+from .entry_lines import Outlook, taken_over
+from .lines import HostChange, SummaryLine
 from .summary import summarize
 
 
@@ -47,8 +50,14 @@ class Fleet:
     warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The ``plan_sha256`` of each module, by host.
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
-    #: The dropped and rejected connections that the plan shows, by host, module and effect.
-    losses: dict[str, dict[str, dict[str, list[str]]]] = field(default_factory=dict)
+    #: What the plan shows of the losses of each host, also of those that ``taken_over`` makes up for.
+    losses: dict[str, list[str]] = field(default_factory=dict)
+    #: The floating IPs that move from one host to another.
+    taken_over: frozenset[str] = frozenset()
+    #: The hosts whose variables refuse losses.
+    refusing: set[str] = field(default_factory=set)
+    #: Why the effects on a host are not all known, by host.
+    unfinished: dict[str, str] = field(default_factory=dict)
     #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
     reviews: dict[str, dict[str, Any]] = field(default_factory=dict)
     reviewed_changes: dict[str, list[str]] = field(default_factory=dict)
@@ -61,6 +70,15 @@ class Fleet:
     def changed_hosts(self) -> list[str]:
         """The hosts on which anything changes."""
         return [host for group in self.groups if group.changed for host in group.hosts]
+
+    @property
+    def refused(self) -> list[SummaryLine]:
+        """The red lines about hosts that refuse losses, and the comparisons there that may have missed one."""
+        by_reason: dict[str, list[str]] = {}
+        for host in sorted(self.unfinished.keys() & self.refusing):
+            by_reason.setdefault(self.unfinished[host], []).append(host)
+        return [*(line for line in self.changes if line.is_loss and not self.refusing.isdisjoint(line.hosts)),
+                *(SummaryLine(f"{reason} on {compact_hosts(hosts)}", hosts) for reason, hosts in by_reason.items())]
 
     @property
     def hosts_without_node(self) -> list[str]:
@@ -87,18 +105,25 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -
         elif outlook:
             outlooks[host] = Outlook(*(outlook[name] for name in Outlook._fields))
         joint = _joint_traffic(outlook.get("traffic"), modules)
-        key = f"{group_key(modules, _reviewed_changes)} {traffic_key(joint)} {host in outlooks}"
+        losses = _add_losses(fleet, host, joint, modules)
+        key = f"{group_key(modules, _reviewed_changes)} {traffic_key(joint)} {losses} {host in outlooks}"
         group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), joint)
         group.hosts.append(host)
         if all(module.review for module in modules):
             fleet.reviews[host] = {one.name: stored_review(one.review, fleet.reviewed_changes) for one in modules}
             group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
     fleet.groups = sort_groups(groups.values())
-    moved = taken_over(outlooks)
-    for group in fleet.groups:
-        group.taken_over = moved
-    fleet.changes = summarize(fleet.groups, outlooks)
+    _add_summary(fleet, outlooks)
     return fleet
+
+
+def _add_summary(fleet: Fleet, outlooks: Mapping[str, Outlook]) -> None:
+    rows = [HostChange(group.hosts, change) for group in fleet.groups if outlooks and (traffic := group.traffic(PLAN))
+            for change in traffic.changes]
+    fleet.taken_over = taken_over(outlooks, rows)
+    for group in fleet.groups:
+        group.taken_over = fleet.taken_over
+    fleet.changes = summarize(fleet.groups, outlooks)
 
 
 def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:
@@ -109,9 +134,20 @@ def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None
             fleet.not_compared.setdefault(host, []).append(f"{module.name}: {reason}")
         for warning in (*reasons, *module.warnings):
             fleet.warnings.setdefault(f"{module.name}: {warning}", []).append(host)
+    if any(LOSSES in module.refused_effects for module in modules):
+        fleet.refusing.add(host)
     fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
-    if losses := {module.name: shown for module in modules if (shown := shown_losses(module.traffic))}:
-        fleet.losses[host] = losses
+
+
+def _add_losses(fleet: Fleet, host: str, joint: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> list[str]:
+    """Record and return the losses of a host. ``joint``: the field ``traffic`` of all its modules, if there is one."""
+    fields = [joint] if joint else [module.traffic for module in modules]
+    traffic = add_traffic([read_traffic(field) for field in fields if field], PLAN)
+    if traffic.unfinished:
+        fleet.unfinished[host] = traffic.unfinished
+    if keys := loss_keys(traffic):
+        fleet.losses[host] = keys
+    return keys
 
 
 def _joint_traffic(traffic: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> Mapping[str, Any] | None:
@@ -144,10 +180,6 @@ def _add_review(fleet: Fleet, host: str, shown: ModuleResult, module: ModuleResu
     if module.traffic and (unfinished := unfinished_of(module.traffic)):
         # A group shows the effects on its first host, and none if only endpoints move.
         fleet.warnings.setdefault(f"with the current endpoints, {unfinished}", []).append(host)
-    hidden = sorted(harmful_effects(module.traffic) - harmful_effects(shown.traffic))
-    if hidden:
-        effects = first_of(f"{name} is {effect}" for effect, name in hidden)
-        fleet.warnings.setdefault(f"with the current endpoints, traffic to {effects}", []).append(host)
     known = set(map(tuple, shown.review["changes"]))
     more = [one for one in module.review["changes"] if tuple(one) not in known]
     if not more:

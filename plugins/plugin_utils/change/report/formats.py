@@ -45,8 +45,7 @@ def format_table(fleet: Fleet, details: bool = False) -> list[str]:
 
 def format_lines(fleet: Fleet) -> dict[str, bool]:
     """Return the lines of the summary for the terminal, and whether each is about a loss."""
-    return {printable(f"LOSS: {line.sentence}" if line.is_loss else line.sentence): line.is_loss
-            for line in fleet.changes}
+    return {printable(line.plain_text): line.is_loss for line in fleet.changes}
 
 
 def format_preview(preview: PreviewReport | None) -> list[str]:

@@ -11,11 +11,14 @@ from ....module_utils.finding import (
     NOT_COMPARED,
     OK,
 )
+from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.changes import format_changes, format_options
+from ...common.report.groups import Group
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, SKIPPED, Case, error_cases
 from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
+from ...common.report.values import first_of
 from .fleet import Fleet
 
 
@@ -27,6 +30,8 @@ def plan_fails_on(fail_on: Collection[str]) -> set[str]:
 def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
     """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`."""
     parts = [f"{compact_hosts(fleet.failed)}: no plan, the table shows the reason"] if fleet.failed else []
+    if refused := fleet.refused:
+        parts.append(f"Losses are refused: {first_of((line.text for line in refused), '. ')}")
     if CHANGES in fail_on and fleet.changed_hosts:
         parts.append(f"Changes on: {compact_hosts(fleet.changed_hosts)}")
     if NOT_COMPARED in fail_on and fleet.not_compared:
@@ -36,17 +41,32 @@ def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
 
 def plan_cases(fleet: Fleet, fail_on: Collection[str]) -> Iterator[Case]:
     """Yield the cases of a plan. A change is what a plan is for, so it passes unless ``fail_on`` has it."""
+    refused = {host for line in fleet.refused for host in line.hosts if host in fleet.refusing}
+    lines = [(line.plain_text, set(line.hosts)) for line in fleet.changes if line.is_loss]
     for group in fleet.groups:
-        details = [f"{module.name}: {text}" for module in group.modules if module.changed
-                   for text in (*format_options(module.option_changes), format_changes(module))]
-        traffic = group.traffic(PLAN)
-        details += [f"traffic {line}" for line in harmful_lines(traffic, PLAN)] if traffic else []
+        details = _details(group)
         for host in group.hosts:
             reasons = fleet.not_compared.get(host, [])
-            if group.changed and CHANGES in fail_on:
-                yield Case(host, FAILURE, CHANGES, [*details, *reasons])
-            elif reasons:
-                yield Case(host, FAILURE if NOT_COMPARED in fail_on else SKIPPED, NOT_COMPARED, [*reasons, *details])
+            texts = [*(text for text, hosts in lines if host in hosts), *details]
+            if host in refused:
+                yield Case(host, FAILURE, LOSSES, [*texts, *reasons])
             else:
-                yield Case(host, "", OK, details)
+                yield _accepted_case(host, group.changed, texts, reasons, fail_on)
     yield from error_cases(fleet.failed)
+
+
+def _details(group: Group) -> list[str]:
+    details = [f"{module.name}: {text}" for module in group.modules if module.changed
+               for text in (*format_options(module.option_changes), format_changes(module))]
+    traffic = group.traffic(PLAN)
+    return [*details, *(f"traffic {line}" for line in harmful_lines(traffic, PLAN))] if traffic else details
+
+
+def _accepted_case(host: str, is_changed: bool, details: list[str], reasons: list[str],
+                   fail_on: Collection[str]) -> Case:
+    """Return the case of a host without refused losses. ``reasons``: why modules were not compared."""
+    if is_changed and CHANGES in fail_on:
+        return Case(host, FAILURE, CHANGES, [*details, *reasons])
+    if reasons:
+        return Case(host, FAILURE if NOT_COMPARED in fail_on else SKIPPED, NOT_COMPARED, [*reasons, *details])
+    return Case(host, "", OK, details)

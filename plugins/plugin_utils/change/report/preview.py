@@ -15,10 +15,11 @@ from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import read_result, read_results
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, Case
-from ...common.report.results import OUTLOOK
+from ...common.report.results import OUTLOOK, REFUSED_EFFECTS
 from ...common.report.traffic import Change, read_traffic
 from ...common.report.values import first_of
-from ..preview.stored import REFUSED_EFFECTS, PreviewFacts, read_facts
+from ..preview.stored import PreviewFacts, read_facts
+from .fleet import Fleet
 
 _REFUSED, _UNCHANGED = "refused", "unchanged"
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Pod")
@@ -30,16 +31,21 @@ class Refusal(NamedTuple):
     text: str
     #: The manifests that can be the cause.
     files: tuple[str, ...]
+    names_hosts: bool = False
 
 
 class PreviewReport:
     """The manifests of a preview, and what they do that is refused."""
 
-    def __init__(self, folder: str, results: Path, hosts: Iterable[str]) -> None:
-        """``folder``: see ``preview/stored.py``. ``hosts``: those with results. Raises ``ReportError``."""
+    def __init__(self, folder: str, results: Path, fleet: Fleet) -> None:
+        """``folder``: see ``preview/stored.py``. Raises ``ReportError``."""
         self._facts: PreviewFacts = read_facts(folder)
         self._hosts: dict[Refusal, list[str]] = {}
-        for host in hosts:
+        for line in fleet.refused:
+            if line.is_loss:
+                files = (file for service in line.services or [""] for file in self._files(service))
+                self._hosts[Refusal(line.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(line.hosts)
+        for host in fleet.hashes:
             for refusal in dict.fromkeys(self._refusals(results / host)):
                 self._hosts.setdefault(refusal, []).append(host)
 
@@ -87,7 +93,8 @@ class PreviewReport:
             yield Case("notes", "", OK, remarks)
 
     def _line(self, refusal: Refusal) -> str:
-        return f"{first_of(refusal.files)}: {refusal.text} on {compact_hosts(self._hosts[refusal])}"
+        where = "" if refusal.names_hosts else f" on {compact_hosts(self._hosts[refusal])}"
+        return f"{first_of(refusal.files)}: {refusal.text}{where}"
 
     def _refusals(self, folder: Path) -> Iterator[Refusal]:
         results = read_results(folder)

@@ -81,8 +81,8 @@ def _of_host(window: Mapping[str, Any], value: Value) -> dict[str, list[str]]:
 
 def _strict(setting: _Setting) -> Iterator[str]:
     if boolean(setting("strict")):
-        yield ("yes. Apply demands a plan and a probe. It refuses hosts that are no Nodes, and dropped and rejected "
-               "connections that this plan does not show")
+        yield ("yes. Apply demands a plan and a probe. It refuses hosts that are not Nodes, and losses that "
+               "this plan does not show")
     else:
         yield "no"
 

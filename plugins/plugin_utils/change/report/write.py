@@ -43,7 +43,7 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     fleet = read_fleet(results_folder(arguments["results_dir"] or ""), arguments["hosts"], arguments["errors"])
     preview = None
     if folder := arguments["snapshot"].get("preview"):
-        preview = PreviewReport(folder, results_folder(arguments["results_dir"] or ""), fleet.hashes)
+        preview = PreviewReport(folder, results_folder(arguments["results_dir"] or ""), fleet)
     elif arguments["snapshot"].get("calico"):
         _warn_about_calico(fleet, variables)
     fail_on = plan_fails_on(arguments["fail_on"])

@@ -22,7 +22,7 @@ from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
 from ....module_utils.reconcile.result import SUMMARY, RunResult
 from ....module_utils.trace.compare.traffic import subject_of
-from .results import NODE_UNREACHABLE, error_of
+from .results import NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .traffic import Traffic, View, add_traffic, read_traffic
 
 
@@ -62,6 +62,8 @@ class ModuleResult:
     is_compared: bool = True
     #: The field ``is_node`` of the result.
     is_node: bool = True
+    #: The effects that the report refuses on this host.
+    refused_effects: Sequence[str] = ()
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -98,9 +100,7 @@ class Group:
 
     def _read(self, field_of_result: Mapping[str, Any]) -> Traffic:
         traffic = read_traffic(field_of_result)
-        return replace(traffic, changes=[
-            change._replace(is_loss=False) if change.entries and self.taken_over.issuperset(change.entries) else change
-            for change in traffic.changes])
+        return replace(traffic, changes=[change.after_move_of(self.taken_over) for change in traffic.changes])
 
 
 def read_groups(results: Path, hosts: Iterable[str]) -> list[Group]:
@@ -178,7 +178,8 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
-        is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False)
+        is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
+        refused_effects=result.get(REFUSED_EFFECTS) or ())
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:
@@ -199,8 +200,10 @@ def exact_changes(module: ModuleResult) -> list[Any]:
 def traffic_key(traffic: Mapping[str, Any] | None) -> list[Any]:
     """Return what must be equal for one host's effects to stand for those of another."""
     traffic = traffic or {}
-    losses = {subject_of(change) for change in traffic.get("changes") or () if change.get("loss")}
-    return [sorted(traffic.get("effects") or ()), traffic.get("complete", True), sorted(losses)]
+    failures = {(subject_of(change), change.get("port", 0), change.get("failure", ""), bool(change.get("loss")),
+                 *change.get("entries", ()), change.get("covered_hosts", ""))
+                for change in traffic.get("changes") or () if change.get("loss") or change.get("entries")}
+    return [sorted(traffic.get("effects") or ()), traffic.get("complete", True), sorted(failures)]
 
 
 def group_key(modules: Sequence[ModuleResult], changes_of: Callable[[ModuleResult], Any] = exact_changes) -> str:

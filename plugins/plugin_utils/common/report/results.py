@@ -24,6 +24,8 @@ from ..files import write_private
 UNREACHABLE = "unreachable"
 #: The command that returns what a plan needs of a node besides its modules' results, and the name of that result.
 OUTLOOK = "outlook"
+#: The key of a recorded result that has the effects which the report refuses on that host.
+REFUSED_EFFECTS = "refused_effects"
 #: The value of ``fail_on`` that concerns plans.
 CHANGES = "changes"
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -14,8 +14,8 @@ from ....module_utils.trace.compare.traffic import subject_of, unfinished_of
 
 #: Number of services that a line of a table names.
 _MAX_NAMES = 6
-#: The effects that count as losses where a result does not say which changes are.
-LOSS_EFFECTS = frozenset({"dropped", "rejected", "untranslated", "unmasqueraded"})
+#: The effects that count as losses in the results of releases that did not say which changes are.
+_OLD_LOSSES = frozenset({"dropped", "rejected", "untranslated", "unmasqueraded"})
 
 
 class Outcome(NamedTuple):
@@ -68,6 +68,21 @@ class Change(NamedTuple):
     entries: tuple[str, ...] = ()
     #: New source addresses that the node does not have.
     foreign_sources: tuple[str, ...] = ()
+    family: str = ""
+    #: Of a service's frontend: its address, which is empty for a node port, its port, and a ``FrontendChange``.
+    address: str = ""
+    port: int = 0
+    frontend: str = ""
+    #: A ``Failure`` if connections fail after the change, and the kinds of their clients.
+    failure: str = ""
+    failing_clients: tuple[str, ...] = ()
+    #: The hosts in new pools that pods no longer reach.
+    covered_hosts: str = ""
+
+    def after_move_of(self, floating_ips: Collection[str]) -> Change:
+        """Return the change as the fleet sees it: a node loses nothing with floating IPs that another takes over."""
+        is_moved = self.entries and all(entry in floating_ips for entry in self.entries)
+        return self._replace(is_loss=False) if is_moved and any(old.endpoint for old in self.before) else self
 
 
 @dataclass(frozen=True)
@@ -80,6 +95,8 @@ class Traffic:
     changes: Sequence[Change]
     #: Says that there may be more changes, and why; empty if all connections were compared.
     unfinished: str = ""
+    #: The number of losses that ``changes`` has no room for.
+    unlisted_losses: int = 0
 
 
 class View(NamedTuple):
@@ -132,7 +149,9 @@ AUDIT = View(
 def read_traffic(field: Mapping[str, Any]) -> Traffic:
     """Convert the field ``traffic`` of a module's result."""
     changes = list(map(_read_change, field.get("changes") or ()))
-    return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes, unfinished_of(field))
+    unlisted = max(0, int(field.get("losses") or 0) - sum(change.is_loss for change in changes))
+    return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes, unfinished_of(field),
+                   unlisted)
 
 
 def _read_change(change: Mapping[str, Any]) -> Change:
@@ -140,10 +159,13 @@ def _read_change(change: Mapping[str, Any]) -> Change:
     service, protocol, text = (str(change.get(key) or "") for key in ("service", "protocol", "text"))
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
+    texts: dict[str, Any] = {key: str(change.get(key, ""))
+                             for key in ("family", "address", "frontend", "failure", "covered_hosts")}
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
-                  is_loss=bool(change.get("loss", not LOSS_EFFECTS.isdisjoint(effects))),
+                  is_loss=bool(change.get("loss", not _OLD_LOSSES.isdisjoint(effects))),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
-                  foreign_sources=tuple(change.get("foreign_sources", ())))
+                  foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
+                  failing_clients=tuple(change.get("failing_clients", ())), **texts)
 
 
 def _read_outcome(entry: Mapping[str, Any]) -> Outcome:
@@ -161,7 +183,8 @@ def add_traffic(parts: Sequence[Traffic], view: View) -> Traffic:
         effects.update(part.effects)
     changes = sorted((change for part in parts for change in part.changes), key=view.harm)
     return Traffic(sum(part.count for part in parts), effects, changes,
-                   "; ".join(dict.fromkeys(part.unfinished for part in parts if part.unfinished)))
+                   "; ".join(dict.fromkeys(part.unfinished for part in parts if part.unfinished)),
+                   sum(part.unlisted_losses for part in parts))
 
 
 def describe_effects(traffic: Traffic, view: View) -> str:

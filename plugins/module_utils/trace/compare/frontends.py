@@ -1,0 +1,45 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the addresses and ports that the rules of kube-proxy have for Services, with or without endpoints."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ...text_enum import TextEnum
+from ..evaluate.rule_set import RuleSet
+from ..model.packets import Packets
+from ..model.ranges import ANY, Ranges, single, union
+from .affected import Destination, matching
+
+_PROXY_TABLE = "kube-proxy"
+_PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES")
+
+
+class FrontendChange(TextEnum):
+    """Whether a Service has an address and port before and after a change."""
+
+    ADDED = "added"
+    REMOVED = "removed"
+    KEPT = "kept"
+
+
+def service_addresses(rules: RuleSet) -> Ranges:
+    """Return the cluster IPs, external IPs and addresses of load balancers."""
+    addresses = {model.destination(rule) for table, model in rules.models.items()
+                 for chain, texts in model.expanded().items()
+                 if chain in _PROXY_CHAINS or (table.endswith(_PROXY_TABLE) and chain != "masquerading")
+                 for rule in texts}
+    return union(single(address) for address in addresses if address is not None)
+
+
+def has_frontend(rules: RuleSet, service: str, packets: Packets, service_of: Callable[[str], str]) -> bool:
+    """Return whether a rule of a service port names the port of these packets, and matches them."""
+    name, any_port = service.partition(":")[0], Destination(packets.destination, packets.protocol)
+    for model in rules.models.values():
+        for rule in (rule for texts in model.expanded().values() for rule in texts if name in rule):
+            ports = {branch.entered.destination_port for branch in matching(model, rule, any_port)} - {ANY}
+            if packets.destination_port in ports and service_of(rule).partition(":")[0] == name:
+                return True
+    return False

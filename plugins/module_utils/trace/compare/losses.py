@@ -1,0 +1,205 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides whether a change is a loss: connections fail that could work before.
+
+This is the only place that decides it. Reports, the option ``refuse`` and strict windows read the result.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from itertools import product
+from typing import NamedTuple
+
+from ...text_enum import TextEnum
+from ..model.ranges import ANY, Ranges, intersect, subtract, union
+from ..model.rules import ACCEPT
+from .classes import Outcome, Shares
+from .destinations import Destinations, is_translated
+from .difference import TrafficChange
+from .effects import STOPS, TOLERANCE, result_of
+from .outcomes import foreign_address
+from .pools import ALL_HOSTS, MASQUERADED_POOLS, Pools, set_members
+from .traffic import RulesChange
+
+
+class Failure(TextEnum):
+    """Why connections fail."""
+
+    #: A rule drops or rejects them.
+    STOPPED = "stopped"
+    #: They keep a destination that no host has.
+    UNSERVED = "unserved"
+    #: They reach a host outside the cluster with the address of a pod, to which that host usually has no route.
+    UNMASQUERADED = "unmasqueraded"
+    #: A floating IP leads to a pod on another node, so the replies do not pass this one.
+    REMOTE_POD = "remote-pod"
+    #: They get a source address that the node does not have, so the replies go elsewhere.
+    FOREIGN_SOURCE = "foreign-source"
+
+
+#: With these, requests do not arrive. With the others, replies do not, unless the network has routes for them.
+_CERTAIN = (Failure.STOPPED, Failure.UNSERVED)
+_PROBABLE = (*_CERTAIN, Failure.UNMASQUERADED, Failure.REMOTE_POD)
+#: The share of the connections by failure, and by the foreign source that causes it.
+_Failures = Mapping[tuple[Failure, Ranges], float]
+
+
+class Part(NamedTuple):
+    """Some connections of a change, which fail after it."""
+
+    clients: Ranges
+    #: Their destinations. Without masquerading, these are the hosts that do not answer.
+    hosts: Ranges
+    failure: Failure
+    #: Whether more of them fail than before.
+    is_loss: bool
+
+
+class LossJudge:
+    """Judges the changes of one address family."""
+
+    def __init__(self, rules: RulesChange, destinations: Destinations) -> None:
+        self._rules, self._destinations, self._around = rules, destinations, rules.surroundings
+        self._old, self._new = (rules.pools or Pools.of(side) for side in (rules.before, rules.after))
+        #: The addresses that are no longer masqueraded, and those that are no longer outside the pools.
+        self.unmasqueraded = subtract(self._old.masqueraded, self._new.masqueraded)
+        self.pooled = subtract(self._new.all, self._old.all)
+
+    def failing_parts(self, change: TrafficChange, service: str) -> Iterator[Part]:
+        """Yield the connections that fail after a change. ``service``: the one that they are about, if any."""
+        packets, is_frontend = change.who.packets, bool(service) or is_translated(change)
+        # Within each of these parts, all clients and all destinations are treated alike.
+        clients = _divided(packets.source, self._pod_clients, self._old.masqueraded, self._new.masqueraded,
+                           self._inside)
+        destinations = [packets.destination] if is_frontend else _divided(
+            packets.destination, self._destinations.without_hosts, self._inside)
+        for sources, addresses in product(clients, destinations):
+            path = _Path(sources, addresses, is_frontend, change.from_node)
+            before, after = (self._failures(shares, path, pools)
+                             for shares, pools in ((change.before, self._old), (change.after, self._new)))
+            if after:
+                lost = _grown(before, after)
+                failure = lost or next(iter(after))[0]
+                endpoints = subtract(union(outcome.address for outcome in change.after), self._inside_endpoints)
+                hosts = endpoints if failure == Failure.UNMASQUERADED and endpoints else addresses
+                yield Part(sources, hosts, failure, lost is not None)
+
+    def _failures(self, shares: Shares, path: _Path, pools: Pools) -> _Failures:
+        failures: dict[tuple[Failure, Ranges], float] = defaultdict(float)
+        for outcome, share in shares.items():
+            if failure := self._failure(outcome, path, pools):
+                source = foreign_address(self._rules.before, outcome.new_source)
+                failures[failure, source if failure == Failure.FOREIGN_SOURCE else ()] += share
+        return failures
+
+    def _failure(self, outcome: Outcome, path: _Path, pools: Pools) -> Failure | None:
+        """Return why connections with this outcome fail; None if they can work, or if that is unknown."""
+        if outcome.verdict != ACCEPT:
+            return Failure.STOPPED if result_of(outcome) in STOPS else None
+        if not outcome.address and (path.is_frontend or intersect(path.addresses, self._destinations.without_hosts)):
+            return Failure.UNSERVED
+        if outcome.new_source:
+            # A pod that connects to its own floating IP gets that address as its source.
+            is_foreign = outcome.address != path.sources and foreign_address(self._rules.before, outcome.new_source)
+            return Failure.FOREIGN_SOURCE if is_foreign and self._has_clients(path) else None
+        if path.from_node:
+            return None
+        if self._has_clients(path) and self._lacks_masquerading(outcome, path, pools):
+            return Failure.UNMASQUERADED
+        return Failure.REMOTE_POD if self._bypasses_node(outcome, path) else None
+
+    def _has_clients(self, path: _Path) -> bool:
+        """Return whether the sources are known to need masquerading. Without pools, all sources can."""
+        return bool(intersect(path.sources, self._pod_clients))
+
+    def _lacks_masquerading(self, outcome: Outcome, path: _Path, pools: Pools) -> bool:
+        """Return whether pods, whose source is kept, reach a host that is neither a pod nor a node."""
+        if not outcome.address:
+            return not intersect(path.addresses, self._inside)
+        if not self._old.all or intersect(outcome.address, self._inside_endpoints):
+            return False
+        if self._has_rules_of_calico:
+            return True
+        return not intersect(path.sources, pools.masqueraded) or bool(intersect(outcome.address, pools.all))
+
+    @cached_property
+    def _has_rules_of_calico(self) -> bool:
+        """Whether the compared rules are those that masquerade. If they are in another table, only the sets tell."""
+        return any(MASQUERADED_POOLS[0] in rule for rules in (self._rules.before, self._rules.after)
+                   for model in rules.models.values() for texts in model.chains.values() for rule in texts)
+
+    def _bypasses_node(self, outcome: Outcome, path: _Path) -> bool:
+        """Return whether a floating IP leads clients outside the cluster to a pod on another node."""
+        return bool(intersect(path.addresses, self._destinations.floating_ips)
+                    and intersect(outcome.address, self._around.remote) and not intersect(path.sources, self._inside))
+
+    @cached_property
+    def _pod_clients(self) -> Ranges:
+        """The pods that can connect through this node. A pool whose masquerading ends counts as having pods."""
+        if not self._old.all and not self._new.all:
+            return ANY
+        pools = self.unmasqueraded if self._around.own_pods else self._old.all
+        return union([self._around.own_pods, self._pods_among(pools)])
+
+    @cached_property
+    def _inside(self) -> Ranges:
+        """The addresses of pods and nodes, as far as they are known. They have routes to all pods."""
+        rules = self._rules
+        pods = union([self._old.all, self._new.all, rules.addresses.pods])
+        return union([self._pods_among(pods), self._around.own_pods, self._around.peers(pods), rules.before.local,
+                      *set_members((rules.before, rules.after), ALL_HOSTS)])
+
+    @cached_property
+    def _inside_endpoints(self) -> Ranges:
+        """The same for endpoints. They exist, so one in a new pool is a pod only if a route shows that."""
+        if not self._around.peers(self._old.all):
+            # This node does not have the routes to other pods.
+            return self._inside
+        known = union([self._around.remote, self._around.own_pods, self._rules.addresses.pods,
+                       self._around.peers(self._old.all), self._rules.before.local])
+        return subtract(self._inside, subtract(self.pooled, known))
+
+    def _pods_among(self, pools: Ranges) -> Ranges:
+        """Return pools without the node's networks. Pods are in such a network only if an old pool is a part of it."""
+        networks = self._around.networks
+        is_shared = intersect(self._old.all, networks) and not intersect(self._old.all, intersect(
+            networks, self._rules.before.local))
+        return subtract(pools, subtract(networks, self._old.all) if is_shared else networks)
+
+
+class _Path(NamedTuple):
+    """Connections that are judged together."""
+
+    sources: Ranges
+    addresses: Ranges
+    #: Whether the addresses are those of a Service or a floating IP.
+    is_frontend: bool
+    from_node: bool
+
+
+def _divided(addresses: Ranges, *sets: Ranges) -> list[Ranges]:
+    """Return parts of the addresses, of which each is wholly within or wholly outside each of the sets."""
+    parts = [addresses]
+    for other in sets:
+        parts = [half for part in parts for half in (intersect(part, other), subtract(part, other)) if half]
+    return parts
+
+
+def _grown(before: _Failures, after: _Failures) -> Failure | None:
+    """Return the failure that connections get which could work before.
+
+    The network may route the addresses of pods, or a foreign source. So connections with these failures are lost when
+    a rule stops them, and those with a foreign source also when they get another one.
+    """
+    levels: list[list[tuple[Failure, Ranges]]] = [[(failure, ()) for failure in failures]
+                                                  for failures in (_CERTAIN, _PROBABLE)]
+    levels += [[*levels[1], key] for key in after if key[0] == Failure.FOREIGN_SOURCE]
+    for keys in levels:
+        growth = {key: after.get(key, 0) - before.get(key, 0) for key in keys}
+        if sum(growth.values()) > TOLERANCE:
+            return max(growth, key=growth.__getitem__)[0]
+    return None

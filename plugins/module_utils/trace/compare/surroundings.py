@@ -1,0 +1,64 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the routes of a node tell about the hosts around it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from ...netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Route
+from ...node_state.parts.network import Network
+from ..model.ranges import Ranges, intersect, only, subtract, union
+from ..model.routing import UNICAST
+from ..model.values import network_ranges
+
+#: How the names of Calico's interfaces to pods begin.
+_POD_INTERFACES = "cali"
+#: Links of these kinds lead to pods or containers, unless they have the default route.
+_INNER_KINDS = ("bridge", "dummy", "tun", *OVERLAYS)
+_LINK_LOCAL = union(map(network_ranges, ("fe80::/10", "169.254.0.0/16")))
+
+
+class Surroundings(NamedTuple):
+    """Addresses of one family. Each is empty if it is unknown."""
+
+    #: The networks that the node shares with other hosts.
+    networks: Ranges = ()
+    #: The pods on this node.
+    own_pods: Ranges = ()
+    #: Network and gateway of each route that has a gateway, except default routes.
+    routes: Sequence[tuple[Ranges, Ranges]] = ()
+    #: The addresses that only these routes lead to.
+    remote: Ranges = ()
+
+    @classmethod
+    def of(cls, network: Network, family: str) -> Surroundings:
+        """Return what the routes of a family show."""
+        routes = [route for route in network.routes.get(family, ())
+                  if route.table == MAIN_TABLE and route.type == UNICAST]
+        uplinks = _uplinks(network, routes)
+        direct, routed = _by_gateway(route for route in routes if not route.network.endswith("/0"))
+        return cls(union(addresses for addresses, name in direct if name in uplinks and only(addresses) is None),
+                   union(addresses for addresses, name in direct if name.startswith(_POD_INTERFACES)), routed,
+                   subtract(union(addresses for addresses, _gateway in routed),
+                            union(addresses for addresses, _name in direct)))
+
+    def peers(self, pods: Ranges) -> Ranges:
+        """Return the other nodes, as far as they are the gateways to some of these pods."""
+        return union(gateway for addresses, gateway in self.routes if intersect(addresses, pods) == addresses)
+
+
+def _uplinks(network: Network, routes: Iterable[Route]) -> set[str]:
+    """Return the links that lead to other hosts."""
+    names = {name for name, link in network.links.items()
+             if link.kind not in _INNER_KINDS and not name.startswith(_POD_INTERFACES)}
+    return names.union(name for route in routes if route.network.endswith("/0") for name in route.interfaces)
+
+
+def _by_gateway(routes: Iterable[Route]) -> tuple[list[tuple[Ranges, str]], list[tuple[Ranges, Ranges]]]:
+    """Return network and link of the routes without a gateway, and network and gateway of the others."""
+    hops = [(network_ranges(route.network), gateway, name) for route in routes for gateway, name in route.next_hops]
+    return ([(subtract(addresses, _LINK_LOCAL), name) for addresses, gateway, name in hops if not gateway],
+            [(addresses, network_ranges(gateway)) for addresses, gateway, _name in hops if gateway])
