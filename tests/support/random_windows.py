@@ -1,0 +1,177 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Random change windows for the network of ``window_network.py``, and the connections that test them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from support.builders import endpoint, endpoint_slice, service
+from support.window_network import CLIENT, DISTANT, FAR, NEIGHBOUR, NODES, PODS, SECOND, VERSIONS, Attempt, version_of
+
+POOLS = ["10.244.0.0/16", "10.245.0.0/16", "fd00:244::/32", "fd00:245::/32"]
+NODE_NETWORK_POOLS = ["192.0.0.0/16", "2001:db8:1::/48"]
+#: These have the hosts ``DISTANT``, of which no node knows.
+DISABLED_POOLS = ["198.19.0.0/16", "2001:db8:7::/48"]
+FLOATING_IPS = ["198.51.100.10", "198.51.100.11", "2001:db8:f::10"]
+SERVICE_RANGES = ["10.96.0.0/12", "fd00:96::/108"]
+RANGES = [*SERVICE_RANGES, "10.96.0.0/24", "203.0.113.0/24", "203.0.113.0/25", "2001:db8:9::/64"]
+BALANCER_RANGES = ["198.51.100.128/25", "2001:db8:b::/64"]
+SERVICES = ["web", "shop", "mail"]
+ENDPOINTS = {**{pod: addresses for pod, (_node, addresses) in PODS.items()}, "neighbour": NEIGHBOUR, "distant": DISTANT}
+_PORTS = (80, 8000)
+
+
+def cluster_ip(name, version):
+    return f"{'10.96.0.' if version == 4 else 'fd00:96::'}{20 + SERVICES.index(name)}"
+
+
+def balancer_ips(name):
+    """Return the addresses of a load balancer, each with the node that the router sends it to."""
+    return {f"{prefix}{130 + 10 * SERVICES.index(name) + number}": host
+            for prefix in ("198.51.100.", "2001:db8:b::") for number, host in enumerate(NODES)}
+
+
+def node_port(name):
+    return 30020 + SERVICES.index(name)
+
+
+def attempts():
+    for version in VERSIONS:
+        pods = [(pod, addresses[version]) for pod, (_node, addresses) in PODS.items()]
+        nodes = [(name, addresses[version]) for name, addresses in NODES.items()]
+        outside = ("outside", CLIENT[version])
+        hosts = [*(addresses[version] for addresses in (FAR, CLIENT, DISTANT, NEIGHBOUR)), *dict(pods).values()]
+        yield from (Attempt(*client, host, 80) for client in pods + nodes for host in hosts if host != client[1])
+        yield from (Attempt(*outside, address, 80) for address in FLOATING_IPS if version_of(address) == version)
+        yield Attempt("neighbour", NEIGHBOUR[version], FAR[version], 80)
+        for name in SERVICES:
+            for port in _PORTS:
+                yield from (Attempt(*client, cluster_ip(name, version), port, name) for client in pods + nodes)
+                yield from (Attempt(*outside, address, port, name) for address in balancer_ips(name)
+                            if version_of(address) == version)
+            yield from (Attempt(*outside, address, node_port(name), name) for _host, address in nodes)
+
+
+def _services():
+    return {name: {"port": 80, "type": kind, "local": False, "restricted": False, "endpoint": pod}
+            for name, kind, pod in zip(SERVICES, ("NodePort", "LoadBalancer", "LoadBalancer"), PODS, strict=False)}
+
+
+@dataclass
+class Inventory:
+    """What an operator edits. With the defaults, all connections to port 80 work."""
+
+    pools: dict = field(default_factory=lambda: dict.fromkeys(POOLS, True))
+    ranges: set = field(default_factory=lambda: {*SERVICE_RANGES, BALANCER_RANGES[0]})
+    #: The node and the pod of each floating IP.
+    floating: dict = field(default_factory=lambda: {
+        address: (PODS[pod][0], pod) for address, pod in zip(FLOATING_IPS, PODS, strict=False)})
+    services: dict = field(default_factory=_services)
+    #: ``second``, or an address that no node has.
+    source: str = ""
+
+    @property
+    def is_misleading(self):
+        """Whether connections fail which a later plan must assume to work."""
+        return (self.source not in ("", "second") or not self.pools.keys().isdisjoint(DISABLED_POOLS)
+                or POOLS[1] in self.ranges or any(host != PODS[pod][0] for host, pod in self.floating.values()))
+
+    def routes(self):
+        return {**{address: host for name in SERVICES for address, host in balancer_ips(name).items()},
+                **{address: host for address, (host, _pod) in self.floating.items()}}
+
+    def options(self, host):
+        """Return the options of each module on a node."""
+        pools = {**self.pools, "172.30.0.0/16": True, "fd00:30::/32": True}
+        return {
+            "kube_nat_chains": {
+                "node_name": host, "nodeport_addresses": ["0.0.0.0/0", "::/0"],
+                "detect_local": {"cidrs": ["10.244.0.0/15", "fd00:244::/31"]},
+                "services": [self._service(name) for name in SERVICES],
+                "endpoint_slices": [self._slice(name, version) for name in SERVICES for version in VERSIONS]},
+            "calico_masq": {
+                "pools": [{"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": f"p{number}"},
+                           "spec": {"cidr": cidr, "natOutgoing": masquerades, "disabled": cidr in DISABLED_POOLS}}
+                          for number, (cidr, masquerades) in enumerate(pools.items())],
+                "nat_outgoing_address": SECOND[host] if self.source == "second" else self.source},
+            "floating_ip": {"mappings": [{"external": address, "internal": PODS[pod][1][version_of(address)]}
+                                         for address, (owner, pod) in self.floating.items() if owner == host]},
+            "service_loop_block": {"cidrs": sorted(self.ranges)}}
+
+    def edit(self, chance):
+        """Make one edit, and return its description."""
+        edits = {self._masquerade: 4, self._pool: 3, self._range: 3, self._floating_ip: 4, self._edit_service: 8,
+                 self._mistake: 2}
+        return chance.choices(list(edits), list(edits.values()))[0](chance)
+
+    def _masquerade(self, chance):
+        first = chance.randrange(4)
+        pools, value = [POOLS[first], POOLS[first ^ 2]][:chance.randint(1, 2)], not self.pools.get(POOLS[first])
+        self.pools.update(dict.fromkeys(pools, value))
+        return f"masquerade {value} for {pools}"
+
+    def _pool(self, chance):
+        pool = chance.choice(POOLS + NODE_NETWORK_POOLS)
+        if self.pools.pop(pool, None) is None:
+            self.pools[pool] = True
+        return f"{'add' if pool in self.pools else 'remove'} pool {pool}"
+
+    def _range(self, chance):
+        network = chance.choice(RANGES + BALANCER_RANGES)
+        # Without the addresses of a load balancer, nothing tells a node that no host has these addresses.
+        if network in BALANCER_RANGES:
+            self.services["mail"]["type"] = "LoadBalancer"
+        self.ranges ^= {network}
+        return f"{'block' if network in self.ranges else 'unblock'} {network}"
+
+    def _floating_ip(self, chance):
+        address, pod = chance.choice(FLOATING_IPS), chance.choice([None, None, *PODS])
+        self.floating.pop(address, None)
+        if pod:
+            self.floating[address] = PODS[pod][0], pod
+        return f"floating IP {address} to {pod}"
+
+    def _edit_service(self, chance):
+        name, key = chance.choice(SERVICES), chance.choice(["port", "type", "local", "restricted", *["endpoint"] * 3])
+        values = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": [None, *ENDPOINTS]}
+        if (name, key) == ("mail", "type"):
+            key = "port"
+        settings = self.services[name]
+        settings[key] = chance.choice([value for value in values.get(key, (True, False)) if value != settings[key]])
+        return f"Service {name}: {key} {settings[key]}"
+
+    def _mistake(self, chance):
+        kind = chance.choice(["source", "source", "disabled pool", "disabled pool", "pods blocked", "remote pod"])
+        if kind == "source":
+            self.source = chance.choice([source for source in ("", "second", "192.0.2.99") if source != self.source])
+        elif kind == "disabled pool":
+            self.pools[chance.choice(DISABLED_POOLS)] = False
+        elif kind == "pods blocked":
+            self.ranges.add(POOLS[1])
+        else:
+            self.floating[chance.choice(FLOATING_IPS)] = "node1", "pod2-244"
+        return f"{kind} {self.source}"
+
+    def _service(self, name):
+        settings = self.services[name]
+        port = {"name": "http", "port": settings["port"], "targetPort": 80}
+        spec = {"clusterIP": cluster_ip(name, 4), "clusterIPs": [cluster_ip(name, version) for version in VERSIONS],
+                "ipFamilies": ["IPv4", "IPv6"], "ports": [port], "type": settings["type"]}
+        if settings["type"] != "ClusterIP":
+            port["nodePort"] = node_port(name)
+            spec["externalTrafficPolicy"] = "Local" if settings["local"] else "Cluster"
+        if settings["type"] != "LoadBalancer":
+            return service(name, **spec)
+        if settings["restricted"]:
+            spec["loadBalancerSourceRanges"] = [f"{FAR[4]}/32", f"{FAR[6]}/128"]
+        ingress = [{"ip": address} for address in balancer_ips(name)]
+        return {**service(name, **spec), "status": {"loadBalancer": {"ingress": ingress}}}
+
+    def _slice(self, name, version):
+        target = self.services[name]["endpoint"]
+        host = PODS[target][0] if target in PODS else "other"
+        endpoints = [endpoint(ENDPOINTS[target][version], node=host, ready=True)] if target else []
+        return {**endpoint_slice(*endpoints, name=f"{name}-{version}", service_name=name),
+                "addressType": f"IPv{version}", "ports": [{"name": "http", "port": 80}]}

@@ -1,0 +1,149 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Two dual-stack nodes with pods, another host in their network, a router, and hosts beyond it.
+
+The router and the other host have no route to pods.
+"""
+
+from __future__ import annotations
+
+import itertools
+import os
+import select
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from typing import NamedTuple
+
+from support.connections import LONG
+from support.node import enter_namespace, node
+
+VERSIONS = (4, 6)
+NODES = {f"node{number}": {4: f"192.0.2.{10 + number}", 6: f"2001:db8:1::{10 + number}"} for number in (1, 2)}
+#: A second address of each node.
+SECOND = {"node1": "192.0.2.21", "node2": "192.0.2.22"}
+NEIGHBOUR = {4: "192.0.2.50", 6: "2001:db8:1::50"}
+#: Hosts beyond the router. The neighbour reaches the first through node1.
+FAR, CLIENT, DISTANT = ({4: f"{ipv4}.10", 6: f"2001:db8:{ipv6}::10"}
+                        for ipv4, ipv6 in (("203.0.113", 9), ("198.18.0", 8), ("198.19.0", 7)))
+#: The node and the addresses of each pod.
+PODS = {f"pod{number}-{pool}": (f"node{number}", {4: f"10.{pool}.{number}.10", 6: f"fd00:{pool}:{number}::10"})
+        for number in (1, 2) for pool in (244, 245)}
+_ROUTER = {4: "192.0.2.1", 6: "2001:db8:1::1"}
+_WAN = {4: "100.64.0.{}", 6: "2001:db8:2::{}"}
+_LENGTHS = {4: 24, 6: 64}
+
+
+class Attempt(NamedTuple):
+    """A TCP connection."""
+
+    host: str
+    source: str
+    destination: str
+    port: int
+    service: str = ""
+
+
+def version_of(address):
+    return 6 if ":" in address else 4
+
+
+class WindowNetwork:
+    def __init__(self, stack):
+        self.hosts = {name: stack.enter_context(node()) for name in ("router", "outside", "neighbour", *NODES, *PODS)}
+        for name, host in self.hosts.items():
+            forwards = int(name == "router" or name in NODES)
+            host.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0", f"net.ipv4.ip_forward={forwards}",
+                      f"net.ipv6.conf.all.forwarding={forwards}", "net.ipv6.conf.default.accept_redirects=0",
+                      *(f"net.ipv4.conf.{link}.{key}=0" for link in ("all", "default")
+                        for key in ("rp_filter", "accept_redirects")))
+        self._wire_router()
+        self._wire_pods()
+        self._servers = [stack.enter_context(self._inside(name, lambda: socket.create_server(
+            ("::", 80), family=socket.AF_INET6, dualstack_ipv6=True, backlog=4000)))
+            for name in ("outside", "neighbour", *PODS)]
+        # A port that is used again would find the entry of its earlier connection, with the old translation.
+        self._ports = {name: itertools.cycle(range(1024, 30000)) for name in self.hosts}
+
+    def route(self, addresses):
+        """Let the router send addresses to nodes."""
+        self._ip("router", *(f"route replace {address} via {NODES[name][version_of(address)]}"
+                             for address, name in addresses.items()))
+
+    def working(self, attempts, seconds=0.0):
+        """Return the connections whose handshake succeeds. Without ``seconds``, the neighbours must be known."""
+        with ThreadPoolExecutor(1) as pool:
+            return pool.submit(self._working, attempts, seconds).result()
+
+    def _working(self, attempts, seconds):
+        # All packets wait in the queue of one processor.
+        os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+        with ExitStack() as stack:
+            clients = {attempt: self._open(stack, attempt) for attempt in attempts}
+            select.select([], [], [], seconds)
+            # These handshakes end after those that began before them.
+            for _round in range(3):
+                last = self._open(stack, Attempt("outside", CLIENT[4], NEIGHBOUR[4], 80))
+                waiting = select.poll()
+                waiting.register(last, select.POLLOUT)
+                assert waiting.poll(1000 * LONG), "the network passes no packets"
+            working = set()
+            for attempt, client in clients.items():
+                with suppress(OSError):
+                    client.getpeername()
+                    working.add(attempt)
+        for server in self._servers:
+            server.setblocking(False)
+            with suppress(BlockingIOError):
+                while True:
+                    server.accept()[0].close()
+        return working
+
+    def _open(self, stack, attempt):
+        enter_namespace(self.hosts[attempt.host].name)
+        client = stack.enter_context(socket.socket(socket.AF_INET6 if ":" in attempt.source else socket.AF_INET))
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        client.setblocking(False)
+        client.bind((attempt.source, next(self._ports[attempt.host])))
+        client.connect_ex((attempt.destination, attempt.port))
+        return client
+
+    def _wire_router(self):
+        outside = [addresses[version] for addresses in (FAR, CLIENT, DISTANT) for version in VERSIONS]
+        self._ip("router", "link add lan up type bridge",
+                 f"link add wan up type veth peer name eth0 netns {self.hosts['outside'].name}",
+                 *(f"addr add {address}/{_LENGTHS[version]} dev {link}" for version in VERSIONS
+                   for link, address in (("lan", _ROUTER[version]), ("wan", _WAN[version].format(1)))),
+                 *(f"route add {address} via {_WAN[version_of(address)].format(2)}" for address in outside))
+        self._connect("outside", *({version: _WAN[version].format(end) for version in VERSIONS} for end in (2, 1)))
+        self._ip("outside", *(f"addr add {address} dev lo" for address in outside))
+        for name, addresses in {"neighbour": NEIGHBOUR, **NODES}.items():
+            self._ip("router", f"link add {name} up master lan type veth peer name eth0 netns {self.hosts[name].name}")
+            self._connect(name, addresses, _ROUTER)
+        for name, address in SECOND.items():
+            self._ip(name, f"addr add {address}/24 dev eth0")
+        self._ip("neighbour", *(f"route add {FAR[version]} via {NODES['node1'][version]}" for version in VERSIONS))
+
+    def _wire_pods(self):
+        for pod, (name, addresses) in PODS.items():
+            link = f"cali{pod}"
+            self._ip(name, f"link add {link} up type veth peer name eth0 netns {self.hosts[pod].name}",
+                     f"addr add 169.254.1.1/32 dev {link} scope link", f"addr add fe80::1/64 dev {link}",
+                     *(f"route add {address} dev {link}" for address in addresses.values()))
+            self._ip(pod, "link set eth0 up", *(f"addr add {address} dev eth0" for address in addresses.values()),
+                     "route add default via 169.254.1.1 dev eth0 onlink", "route add default via fe80::1 dev eth0")
+            for other in NODES.keys() - {name}:
+                self._ip(other, *(f"route add {addresses[version]} via {NODES[name][version]}" for version in VERSIONS))
+
+    def _connect(self, name, addresses, gateways):
+        self._ip(name, "link set eth0 up",
+                 *(f"addr add {addresses[version]}/{_LENGTHS[version]} dev eth0" for version in VERSIONS),
+                 *(f"route add default via {gateways[version]}" for version in VERSIONS))
+
+    def _ip(self, name, *commands):
+        self.hosts[name].exec("ip", "-batch", "-", text="\n".join(commands))
+
+    def _inside(self, name, create):
+        return self.hosts[name]._in_namespace(create)
