@@ -188,8 +188,8 @@ traffic:
   description:
     - What the plan changes for new connections. Computed from all rules on the node, also those of other programs.
     - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
-      effect, see O(refuse).
-    - C(changes) has the first 100 changes, the most harmful effect first. The C(subject) of a change is its service,
+      effect, see O(refuse), and C(losses) the number of those with C(loss).
+    - C(changes) has the first 100 changes, the losses first. The C(subject) of a change is its service,
       or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
     - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
       do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
@@ -197,6 +197,11 @@ traffic:
     - C(loss) is true if connections fail that could work before. C(unused) is true for the addresses and ports of a
       range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
       about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
+    - A change of a Service has the C(address) and C(port) of its frontend, and C(frontend) says whether that is
+      V(added), V(removed) or V(kept). A node port has no address.
+    - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod) or
+      V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the hosts in new
+      pools that pods lose.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes
@@ -205,6 +210,7 @@ traffic:
     complete: true
     unfinished: ''
     count: 1
+    losses: 0
     effects: {endpoints: 1}
     changes:
       - subject: default/web:http

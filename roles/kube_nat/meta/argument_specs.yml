@@ -368,6 +368,9 @@ argument_specs:
             one of them, the module fails before it writes, and in check mode too.
             Without this option, C(traffic) in check mode shows the effects of a
             plan.
+          - V(losses) - connections fail that could work before, whatever the effect.
+            The module knows only its own changes on its own node, so a floating
+            IP that moves to another node is a loss, too.
           - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections
             before, or they were forwarded. Now they are dropped, rejected, or keep
             a destination that no rule translates.
@@ -388,7 +391,7 @@ argument_specs:
             before it writes.
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
-            V(delivered), V(refused).
+            V(delivered), V(refused), V(losses).
         type: list
         elements: str
       kube_nat_mode:
