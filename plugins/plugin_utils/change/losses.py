@@ -36,9 +36,11 @@ def loss_keys(traffic: Traffic) -> list[str]:
 
 def _keys(change: Change) -> list[str]:
     """Return a key for each kind of client. Keys have no addresses of the node, because each new pod adds one."""
-    target = f"{change.address or 'node'} {change.port}" if change.port else " ".join(change.entries)
-    connections = " ".join(filter(None, (change.family, change.service, change.protocol, target or change.subject)))
-    return [f"{connections} from {clients}" for clients in change.failing_clients]
+    targets = [" ".join(change.entries) or change.subject]
+    if change.port:
+        targets = [f"{address} {change.port}" for address in change.addresses or ["node"]]
+    connections = " ".join(filter(None, (change.family, change.service, change.protocol)))
+    return [f"{connections} {target} from {clients}" for target in targets for clients in change.failing_clients]
 
 
 class ShownLosses(NamedTuple):

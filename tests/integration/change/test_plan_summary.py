@@ -105,6 +105,17 @@ def test_a_new_service_without_endpoints_loses_nothing(host, tmp_path):
         ("default/web: 10.96.0.10:80 is added; without endpoints, connections are rejected on node1", False)]
 
 
+@pytest.mark.slow
+def test_a_line_names_each_address_once(host, tmp_path):
+    task = {**PROXY, "masquerade_all": True, "endpoint_slices": [endpoint_slice("10.244.1.5")]}
+    run(host, **task, services=[service(externalIPs=["198.51.100.2", "198.51.100.3"])])
+    for addresses, text in (([], "198.51.100.2:80, 198.51.100.3:80 are removed; clients fail"),
+                            (["198.51.100.3", "198.51.100.4"],
+                             "address 198.51.100.2 → 198.51.100.4; clients of address 198.51.100.2 fail")):
+        planned = run(host, check=True, **task, services=[service(externalIPs=addresses)])
+        assert summary(tmp_path, planned) == [(f"default/web: {text} on node1", True)]
+
+
 @pytest.fixture(params=["iptables", "nftables"])
 def window(request, tmp_path):
     with ExitStack() as stack:

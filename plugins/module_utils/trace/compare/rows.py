@@ -16,7 +16,7 @@ from ..evaluate.summaries import Summaries
 from ..model.describe import LOCALHOST, THIS_NODE, describe_addresses, describe_protocol, describe_sources
 from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget
 from ..model.packets import DESTINATION, SOURCE, Packets
-from ..model.ranges import Ranges, complement, intersect, only, subtract, union
+from ..model.ranges import Ranges, complement, intersect, intervals, only, subtract, union
 from ..model.values import LOOPBACK
 from .address_names import describe_by_names
 from .classes import Outcome, Shares, differs_for_others
@@ -247,19 +247,19 @@ def _change(row: _Row, content: _Content) -> dict[str, Any]:
 
 
 def _frontend(row: _Row, comparison: _Comparison, change: TrafficChange) -> dict[str, Any]:
-    """Return address and port of a service's frontend, and whether it comes or goes. A node port has no address."""
+    """Return addresses and port of a service's frontend, and whether it comes or goes. A node port has none."""
     rules, packets = comparison.rules, change.who.packets
     if not row.service or only(packets.destination_port) is None:
         return {}
     had, has = (any(outcome.address for outcome in shares)
                 or has_frontend(side, row.service, packets, comparison.service_of)
                 for side, shares in ((rules.before, change.before), (rules.after, change.after)))
-    address = describe_addresses(rules.before, packets.destination)
-    if not subtract(packets.destination, rules.before.local):
-        is_localhost = row.place.wider and not subtract(packets.destination, LOOPBACK[row.family])
-        address = LOCALHOST if is_localhost else ""
+    remote = intersect(subtract(packets.destination, rules.before.local), comparison.destinations.of_services)
+    addresses = [rules.before.address_text(number) for first, end in intervals(remote) for number in range(first, end)]
+    if row.place.wider and not subtract(packets.destination, LOOPBACK[row.family]):
+        addresses = [LOCALHOST]
     frontend = FrontendChange.KEPT if had == has else FrontendChange.ADDED if has else FrontendChange.REMOVED
-    return {"address": address, "port": packets.destination_port[0], "frontend": frontend.value}
+    return {"addresses": addresses, "port": packets.destination_port[0], "frontend": frontend.value}
 
 
 def _failure(content: _Content) -> dict[str, Any]:

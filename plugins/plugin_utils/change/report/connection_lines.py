@@ -109,7 +109,7 @@ def _grouped(rows: Iterable[HostChange], key: Callable[[Change], str]) -> dict[s
 
 
 def _events(rows: Sequence[HostChange]) -> Iterator[_Event]:
-    by_frontend = _grouped(_relevant(rows), lambda change: change.frontend or FrontendChange.KEPT)
+    by_frontend = _grouped(_by_address(_relevant(rows)), lambda change: change.frontend or FrontendChange.KEPT)
     yield from _frontend_events(by_frontend[FrontendChange.REMOVED], by_frontend[FrontendChange.ADDED])
     kept = by_frontend[FrontendChange.KEPT]
     for result, chains, cause in _REFUSALS:
@@ -138,6 +138,13 @@ def _relevant(rows: Sequence[HostChange]) -> Sequence[HostChange]:
     """Leave out the connections to a frontend that only fail in another way, unless nothing else changes."""
     return [row for row in rows if row.change.frontend != FrontendChange.KEPT
             or any(outcome.endpoint for outcome in (*row.change.before, *row.change.after))] or rows
+
+
+def _by_address(rows: Iterable[HostChange]) -> Iterator[HostChange]:
+    """Divide rows with several addresses, so that each has one frontend."""
+    for hosts, change in rows:
+        for addresses in [(address,) for address in change.addresses] or [()]:
+            yield HostChange(hosts, change._replace(addresses=addresses))
 
 
 def _divided(rows: Iterable[HostChange],
@@ -226,7 +233,7 @@ def _source(outcomes: Sequence[Outcome]) -> str:
 
 
 def _address_of(change: Change) -> object:
-    return change.address, change.protocol
+    return change.addresses, change.protocol
 
 
 def _port_of(change: Change) -> object:
@@ -234,7 +241,7 @@ def _port_of(change: Change) -> object:
 
 
 def _is_node_port(change: Change) -> bool:
-    return change.address in ("", LOCALHOST)
+    return change.addresses in ((), (LOCALHOST,))
 
 
 def _port(change: Change) -> str:
@@ -251,16 +258,16 @@ def _ports(rows: Iterable[HostChange], is_bare: bool = False) -> str:
 
 
 def _addresses(rows: Iterable[HostChange], is_bare: bool = False) -> str:
-    addresses = join_first(sorted({row.change.address for row in rows}), _MAX_FRONTENDS)
+    addresses = join_first(sorted({row.change.addresses[0] for row in rows}), _MAX_FRONTENDS)
     return addresses if is_bare else f"address {addresses}"
 
 
 def _with_verb(rows: Sequence[HostChange], verb: str) -> str:
     """Return a text such as ``10.96.0.50:80, node port 30080 are removed``."""
-    everywhere = {_port(row.change) for row in rows if not row.change.address}
+    everywhere = {_port(row.change) for row in rows if not row.change.addresses}
     names = set()
     for _hosts, change in rows:
-        address = f"[{change.address}]" if ":" in change.address else change.address
+        address = "".join(f"[{address}]" if ":" in address else address for address in change.addresses)
         is_node_port = _is_node_port(change) and _port(change) in everywhere
         names.add(f"node port {_port(change)}" if is_node_port else f"{address}:{_port(change)}")
     return f"{join_first(sorted(names), _MAX_FRONTENDS)} {'is' if len(names) == 1 else 'are'} {verb}"

@@ -69,8 +69,8 @@ class Change(NamedTuple):
     #: New source addresses that the node does not have.
     foreign_sources: tuple[str, ...] = ()
     family: str = ""
-    #: Of a service's frontend: its address, which is empty for a node port, its port, and a ``FrontendChange``.
-    address: str = ""
+    #: Of a service's frontend: its addresses, of which a node port has none, its port, and a ``FrontendChange``.
+    addresses: tuple[str, ...] = ()
     port: int = 0
     frontend: str = ""
     #: A ``Failure`` if connections fail after the change, and the kinds of their clients.
@@ -160,12 +160,13 @@ def _read_change(change: Mapping[str, Any]) -> Change:
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
     texts: dict[str, Any] = {key: str(change.get(key, ""))
-                             for key in ("family", "address", "frontend", "failure", "covered_hosts")}
+                             for key in ("family", "frontend", "failure", "covered_hosts")}
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
                   is_loss=bool(change.get("loss", not _OLD_LOSSES.isdisjoint(effects))),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
                   foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
-                  failing_clients=tuple(change.get("failing_clients", ())), **texts)
+                  failing_clients=tuple(change.get("failing_clients", ())),
+                  addresses=tuple(change.get("addresses", ())), **texts)
 
 
 def _read_outcome(entry: Mapping[str, Any]) -> Outcome:
