@@ -27,7 +27,7 @@ breaking_changes:
     Change windows - a probe whose ``validate_certs`` is no boolean fails before any write. Null means true.
   - >-
     Modules - the first run of ``calico_host_ips`` replaces sets of revision 6 with a swap, so it reports a change, and
-    until then an audit reports drift. Run it before you start Felix again. It leaves the sets of a running Felix. Where
+    until then an audit warns. Run it before you start Felix again. It leaves the sets of a running Felix. Where
     a stopped Felix has left its chains in the same family, it needs ``takeover: true``. The repair is not part of
     ``plan_sha256``, so earlier plans stay valid.
   - >-

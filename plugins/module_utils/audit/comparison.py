@@ -72,7 +72,7 @@ class Comparison(NamedTuple):
         context, services = None, None
         try:
             context = self._context(node)
-            context.with_traffic = self.with_traffic
+            context.with_traffic, context.with_repairs = self.with_traffic, False
             result, services = self._compare(context, changing or {})
         except MissingKindError as error:
             result = RunResult(not_compared=error.lack)

@@ -34,7 +34,7 @@ def calico_module(name: str, options: type[_Options],
         params.check()
         if not params.exclusive:
             raise ValueError("exclusive: False is only for tasks of this module. An audit compares all entries")
-        return dataplane_of(read_manager(params, objects, context), params, context.node)
+        return dataplane_of(read_manager(params, objects, context), params, context.node, context.with_repairs)
 
     return ModuleDefinition(name, options, (absent_rules(IPV4).table,), build,
                             lambda family: render_state(absent_rules(family)),

@@ -45,13 +45,13 @@ class Manager(NamedTuple):
                        Callable[[str, NftTable, NftTable], list[FlowSelector]]] | None = None
 
 
-def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> Dataplane:
-    """Return the dataplane that the options name."""
+def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState, with_repairs: bool) -> Dataplane:
+    """Return the dataplane that the options name. ``with_repairs``: see ``RunContext``."""
     states = _States(manager, options)
     others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
                                  address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE),
-                                 too_new_sets=partial(sets_to_repair, options, node, states.warnings))
+                                 too_new_sets=partial(sets_to_repair, options, node, with_repairs, states.warnings))
     is_both = replaces_other_dataplane(options, node)
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables

@@ -18,7 +18,8 @@ from .options import CalicoOptions
 from .versions import panics_on_unreadable_sets
 
 
-def sets_to_repair(options: CalicoOptions, node: NodeState, warnings: list[str], state: FamilyState) -> dict[str, int]:
+def sets_to_repair(options: CalicoOptions, node: NodeState, with_repairs: bool, warnings: list[str],
+                   state: FamilyState) -> dict[str, int]:
     """Return the revision of each set to create again. Raises ``NetfilterError``."""
     # Saved files, archives and the assumed state of a preview have no revisions.
     if not isinstance(node, KernelState):
@@ -29,6 +30,8 @@ def sets_to_repair(options: CalicoOptions, node: NodeState, warnings: list[str],
         return {}
     may_repair, advice = _decision(options, bool(node.programs(FELIX_PROGRAMS)),
                                    state.current.dump.has_chain(names.FELIX_CHAINS))
+    if may_repair and not with_repairs:
+        may_repair, advice = False, "The next run that writes the set replaces it. Do that before Felix starts"
     if advice:
         warnings += [f"set {name} has revision {revision}, which ipset 7.11 in calico/node cannot read. {advice}"
                      for name, revision in revisions.items()]

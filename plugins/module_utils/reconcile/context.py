@@ -50,6 +50,8 @@ class RunContext:
         self.timer = PhaseTimer()
         #: Whether check mode computes the effects of a plan on traffic, which takes longer than the plan itself.
         self.with_traffic = True
+        #: Whether the plan has repairs that affect no packet. To an audit they are no drift, so it only warns.
+        self.with_repairs = True
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
         self.warnings: list[Message] = []
         #: See ``Detection.newer``.

@@ -14,7 +14,10 @@ from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, node_audit
 from support.agent import Agent
 from support.calico import apply, changed, everything, four_ways, members, prepare, remove_link_local_addresses, shown
 from support.node import Node
@@ -73,6 +76,16 @@ def test_a_set_of_an_earlier_release_is_replaced_under_its_rules(nft_node: Node)
     assert "-create cali40this-host hash:ip maxelem 1048576  # revision 6 is too new" in shown(result, "ipv4 sets")
     assert [warning for warning in result["warnings"] if "cali60this-host has revision 6" in warning]
     assert (unreadable(nft_node), everything(nft_node)) == ([], before)
+
+
+def test_an_audit_warns_about_such_a_set_and_reports_no_drift(nft_node: Node) -> None:
+    as_earlier_release(nft_node)
+    params = ArgumentSpecValidator(**ARGUMENTS["calico_host_ips"]).validate(
+        {"forward_check": True, "state_dir": "/nonexistent"}).validated_parameters
+    response = nft_node.run_module(node_audit, {"request": pack(AuditRequest({"calico_host_ips": params}, {}))})
+    result = unpack(response["response"])["modules"]["calico_host_ips"]
+    assert not result["changed"] and not result.get("failed")
+    assert [warning for warning in result["warnings"] if "cali40this-host has revision 6" in warning]
 
 
 @pytest.mark.slow
