@@ -4,6 +4,7 @@
 - name: Manage pod NAT rules and sets
   vars:
     nodenet_role_options: true
+  tags: [nodenet, calico_nat]
   block:
     - name: Masquerade traffic that leaves the pod networks
       metal.nodenet.calico_masq:

@@ -5,3 +5,4 @@
   vars:
     nodenet_role_options: true
   register: kube_nat_result
+  tags: [nodenet, kube_nat]

@@ -13,7 +13,6 @@
 
 - name: Apply rules and sets
   ansible.builtin.import_tasks: modules.yml
-  tags: [nodenet]
 
 - name: Set route_localnet if the new rules need it
   ansible.builtin.import_tasks: route_localnet.yml

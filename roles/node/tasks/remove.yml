@@ -18,7 +18,7 @@
   block:
     # The variables of an include have precedence over those of the caller.
     - name: Remove rules and sets
-      tags: [kube_nat, calico_nat]
+      tags: [always]
       ansible.builtin.include_tasks: modules.yml
       vars:
         kube_nat_state: absent
@@ -38,7 +38,7 @@
     - name: Report why the rules were not removed
       ansible.builtin.fail:
         msg: "{{ ansible_failed_result.msg | default('no message') }}"
-      tags: [kube_nat, calico_nat]
+      tags: [always]
 
 - name: Remove the node agent, its saved data and the units
   ansible.builtin.import_role:
