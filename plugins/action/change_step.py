@@ -8,19 +8,27 @@ from __future__ import annotations
 from typing import Any
 
 from ..modules.change_step import DOCUMENTATION
+from ..plugin_utils.change.role_review import HostReview
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variable_checks import check_variables
 
 
 class ActionModule(Step):
-    """Check the variables of a playbook."""
+    """Check the variables of a playbook, or take a step in the review of a role."""
 
     ARGUMENTS = documented_arguments(DOCUMENTATION)
 
     def step(self, step: str) -> dict[str, Any]:
-        """Warn about misspelled variables, and fail if the run has hosts that the user has left out."""
-        if step != "check_variables":
-            raise ValueError(f"step: {step!r} is not check_variables")
-        check_variables(self.variables, self._task, self._loader)
-        return {}
+        """Return the result of the step."""
+        if step == "check_variables":
+            check_variables(self.variables, self._task, self._loader)
+            return {}
+        review = HostReview(self.variables, bool(self._task.check_mode))
+        if step == "begin_review":
+            return review.begin()
+        if step == "join_modules":
+            return review.join_modules(self)
+        if step == "summarise":
+            return review.summarise()
+        raise ValueError(f"step: {step!r} is not check_variables, begin_review, join_modules or summarise")

@@ -18,6 +18,7 @@ from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.commands.module_exit import WARNINGS
 from ..module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ..plugin_utils.change.loop_items import replaced_items
+from ..plugin_utils.change.role_task import run_role_task
 from ..plugin_utils.common.access import NOT_THROUGH_PODS, wants_pod
 from ..plugin_utils.common.cluster.host_nodes import node_candidates
 from ..plugin_utils.common.cluster.pod_names import name_endpoints
@@ -44,6 +45,9 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = Variables.of_task(self, task_vars)
+        if variables.get("nodenet_role_options"):
+            self.choose_connection(variables, task_vars)
+            return run_role_task(self, variables)
 
         def run_module(options: Options) -> dict[str, Any]:
             self.choose_connection(variables, task_vars)

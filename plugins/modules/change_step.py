@@ -8,13 +8,14 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: change_step
-short_description: Check the variables of a playbook that changes nodes
+short_description: Check the variables of a playbook, or review the changes of a role
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
   - Warns about misspelled variables of the collection, and fails if C(nodenet_hosts) is set where it has no effect.
-  - It runs only on the controller. The playbooks use it, so you need not.
+  - Prints the summary with which the roles end in check mode.
+  - The playbooks and roles use it, so you need not. Its results are internal.
 extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
   - ansible.builtin.action_common_attributes.conn
@@ -22,7 +23,8 @@ extends_documentation_fragment:
 options:
   step:
     description:
-      - The step of the playbook, V(check_variables).
+      - V(check_variables) in a playbook. V(begin_review), V(join_modules) and V(summarise) in a role.
+      - Only V(join_modules) connects to the node, which it reads.
     type: str
     required: true
 attributes:
@@ -37,11 +39,11 @@ attributes:
   async:
     support: none
   become:
-    support: none
+    support: full
   bypass_host_loop:
     support: none
   connection:
-    support: none
+    support: full
   delegation:
     support: none
 """

@@ -25,6 +25,9 @@ from . import node_agent
 NEEDS_AGENT = "needs_agent"
 #: The timer comes first: it could start its service again.
 _HEALING = (HEAL_TIMER, HEAL_SERVICE)
+_AGENT_CHANGES = {"present": "the node agent of this version is installed",
+                  "absent": "the node agent and its data are removed",
+                  "forgotten": "last-applied configurations are deleted"}
 
 
 @dataclass(frozen=True)
@@ -82,7 +85,8 @@ def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callabl
     if options.only_units:
         return {}
     result = node_agent.run(node_agent.NodeAgentOptions.from_params(options.to_params(), options.check_mode), warn)
-    changes.changed |= result["changed"]
+    if result["changed"]:
+        changes.describe(f"{options.state_dir}: {_AGENT_CHANGES[options.state]}")
     return result
 
 

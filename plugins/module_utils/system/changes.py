@@ -39,12 +39,20 @@ class SystemChanges:
         self.changed = True
         self._diffs.append({"before_header": subject, "after_header": subject, "before": before, "after": after})
 
+    def describe(self, change: str) -> None:
+        """Record a change that has no text before and after it."""
+        self.changed = True
+        self._diffs.append({"prepared": f"# {change}\n"})
+
     def write_own_file(self, path: str, text: str) -> bool:
         """Write a file that belongs to root, and that all can read. Return whether it has changed."""
         before = read_text(path)
         if before == text and _has_own_permissions(path):
             return False
-        self.record(path, before or "", text)
+        if before == text:
+            self.describe(f"{path} gets its owner and mode back")
+        else:
+            self.record(path, before or "", text)
         if not self.check_mode:
             write_atomically(path, text.encode("utf-8", "surrogateescape"), _MODE)
             _set_owner(path, os.geteuid(), os.getegid())

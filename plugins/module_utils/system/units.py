@@ -75,7 +75,7 @@ class SystemdUnits:
 
     def change(self, *arguments: str) -> None:
         """Run a command of systemctl that changes something."""
-        self._changes.changed = True
+        self._changes.describe(f"systemctl {' '.join(arguments)}")
         if self._changes.check_mode:
             return
         for _call in range(_CALLS - 1):

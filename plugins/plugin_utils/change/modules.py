@@ -57,7 +57,7 @@ class NodeModules:
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
         #: The arguments that each module has got on the node.
-        self._sent: dict[str, Mapping[str, Any]] = {}
+        self.sent: dict[str, Mapping[str, Any]] = {}
 
     def names(self) -> list[str]:
         """Return the modules that are switched on. Raises ``ValueError``."""
@@ -90,10 +90,10 @@ class NodeModules:
         changing = [name for name, result in results.items() if result.get("plan_sha256")]
         compares_all = is_gate and (len(changing) > 1 or bool(node_traffic(results, None).unfinished))
         has_only_services = results.keys() <= {KUBE_PROXY} and not compares_all
-        if has_only_services or any(arguments.get("saves") for arguments in self._sent.values()):
+        if has_only_services or any(arguments.get("saves") for arguments in self.sent.values()):
             return None
         # Alone, kube-proxy's rules change no entry, and their effects are known.
-        runs = [{"module": name, "options": _for_outlook(name, self._sent[name])}
+        runs = [{"module": name, "options": _for_outlook(name, self.sent[name])}
                 for name in changing if compares_all or changing != [KUBE_PROXY]]
         return self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
 
@@ -121,14 +121,13 @@ class NodeModules:
     def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
         options = self.options(module)
         add_demands(module, options, demands)
-        if self.refuses_losses and options.values.get("refuse"):
-            # A module alone knows neither the other modules nor the other nodes.
-            options.values["refuse"] = [name for name in check_type_list(options.values["refuse"]) if name != LOSSES]
+        if self.refuses_losses:
+            accept_losses(options)
         action = self._load(KUBE_PROXY, module, options.values)
         if demands.only_checks:
             action._task.check_mode, action._task.diff = True, False
         result = dict(action.run_module(options, self._values))
-        self._sent[module] = action.sent_arguments
+        self.sent[module] = action.sent_arguments
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
     def _load(self, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
@@ -154,6 +153,12 @@ def _for_outlook(module: str, sent: Mapping[str, Any]) -> dict[str, Any]:
         # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
         arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]
     return arguments
+
+
+def accept_losses(options: Options) -> None:
+    """Leave the refusal of losses to the caller. A module alone knows neither the other modules nor the other nodes."""
+    if options.values.get("refuse"):
+        options.values["refuse"] = [name for name in check_type_list(options.values["refuse"]) if name != LOSSES]
 
 
 def add_demands(module: str, options: Options, demands: Demands) -> None:

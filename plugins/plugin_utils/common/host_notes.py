@@ -38,6 +38,9 @@ class HostNotes:
         """Return the text of a host; empty if it has none."""
         return _read(self._path(host)).get(host, "")
 
+    def __contains__(self, host: str) -> bool:
+        return self._path(host).exists()
+
     def all(self) -> dict[str, str]:
         """Return the texts by host."""
         return {host: text for path in self._folder.glob("*.json") for host, text in _read(path).items()}

@@ -2,6 +2,9 @@
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: check_ansible.yml
 
+- name: Begin the review
+  ansible.builtin.import_tasks: begin_review.yml
+
 - name: Install packages, load the kernel module and set sysctls
   ansible.builtin.import_tasks: prerequisites.yml
   vars:
@@ -12,7 +15,7 @@
     - node_state == 'present'
 
 - name: Apply rules and sets
-  ansible.builtin.import_tasks: modules.yml
+  ansible.builtin.import_tasks: rules.yml
 
 - name: Set route_localnet if the new rules need it
   ansible.builtin.import_tasks: route_localnet.yml
@@ -22,3 +25,6 @@
 
 - name: Enable or stop restoring after reboots and flushes
   ansible.builtin.import_tasks: persistence.yml
+
+- name: End the review
+  ansible.builtin.import_tasks: end_review.yml

@@ -19,7 +19,7 @@
     # The variables of an include have precedence over those of the caller.
     - name: Remove rules and sets
       tags: [always]
-      ansible.builtin.include_tasks: modules.yml
+      ansible.builtin.include_tasks: rules.yml
       vars:
         kube_nat_state: absent
         calico_nat_state: absent

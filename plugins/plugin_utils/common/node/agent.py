@@ -11,12 +11,16 @@ from typing import Any
 from ....module_utils.agent.installed_agent import AGENT_OUTDATED
 from ....module_utils.commands.module_exit import MODULE_OPTION
 from ....module_utils.state_dir import AGENT
+from ..files import COLLECTION
 from .agent_archive import agent_archive
 from .python import run_on_node
 from .transfer import ensure_on_node, remote_state_dir
 
-#: It is in ``playbooks/library``, so only the tasks of the playbooks find it.
-_SHARED_MODULE = "ansible.legacy.nodenet_module"
+
+def _shared_module(action: Any) -> str:
+    """Return the name of the module that contains all others. Unless told, Ansible finds it only for our playbooks."""
+    action._shared_loader_obj.module_loader.add_directory(str(COLLECTION / "playbooks/library"))
+    return "ansible.legacy.nodenet_module"
 
 
 def send_agent(action: Any, arguments: dict[str, Any]) -> dict[str, str]:
@@ -38,7 +42,8 @@ def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, 
     """
     module = None
     if shares_payload:
-        module, arguments = _SHARED_MODULE, {**arguments, MODULE_OPTION: action._task.action.rpartition(".")[2]}
+        module = _shared_module(action)
+        arguments = {**arguments, MODULE_OPTION: action._task.action.rpartition(".")[2]}
     result = run_on_node(action, module, arguments, variables)
     if result.get(AGENT_OUTDATED):
         result = run_on_node(action, "metal.nodenet.node_agent",
@@ -52,6 +57,6 @@ def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, 
 def run_shared(action: Any, command: str, arguments: dict[str, Any], variables: dict[str, Any]) -> dict[str, Any]:
     """Run a command of the module that contains all modules of the playbooks."""
     try:
-        return run_on_node(action, _SHARED_MODULE, {**arguments, MODULE_OPTION: command}, variables)
+        return run_on_node(action, _shared_module(action), {**arguments, MODULE_OPTION: command}, variables)
     finally:
         action._remove_tmp_path(action._connection._shell.tmpdir)

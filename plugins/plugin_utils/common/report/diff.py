@@ -12,17 +12,34 @@ from ....module_utils.messages import printable
 from ....module_utils.trace.compare.traffic import unfinished_of
 from .changes import format_options
 
+#: The key of a result whose effects on connections a later summary shows.
+IS_SUMMARISED = "_nodenet_is_summarised"
+
 
 def with_explained_diff(result: dict[str, Any]) -> dict[str, Any]:
     """Return a result that shows above its diff which options change, and what changes for connections."""
     lines = []
     if result.get("changed") and result.get("option_changes"):
         lines += ["Options that change:", *format_options(result["option_changes"])]
-    if result.get("diff") and result.get("traffic"):
+    if result.get("diff") and result.get("traffic") and not result.get(IS_SUMMARISED):
         lines += ["What changes for connections:", *_traffic_lines(result["traffic"])]
+    if not lines and result.get("changed") and result.get("diff") == []:
+        lines = _other_changes(result)
     if not lines:
         return result
     return {**result, "diff": [{"prepared": "".join(f"# {printable(line)}\n" for line in lines)}, *result["diff"]]}
+
+
+def _other_changes(result: Mapping[str, Any]) -> list[str]:
+    """Return why a module without a diff is ``changed``."""
+    lines = []
+    if result.get("plan_sha256"):
+        lines += ["Rules or sets change, but the diff cannot show that.", *result.get("notes", ())]
+    if flows := result.get("plan", {}).get("flows", {}).get("removed"):
+        lines.append(f"Connection-tracking flows to removed endpoints are deleted: {flows}.")
+    if result.get("remembered"):
+        lines.append("The last-applied configuration changes, from which the node restores its rules.")
+    return lines or ["No rule changes. The node agent is upgraded."]
 
 
 def _traffic_lines(traffic: Mapping[str, Any]) -> list[str]:

@@ -64,9 +64,16 @@ def print_report(lines: list[str], red: Container[str] = ()) -> dict[str, str]:
 
     ``red``: the lines that get the colour of errors, if Ansible uses colours.
     """
-    text = "".join(f"{stringc(printable(line), C.COLOR_ERROR) if line in red else printable(line)}\n" for line in lines)
     if printed_at_end:
-        return {REPORT: text}
-    # Ansible would quote and wrap the lines if it printed them as part of the result.
-    show(f"\n{text}")
+        return {REPORT: _report_text(lines, red)}
+    show_report(lines, red)
     return {}
+
+
+def show_report(lines: list[str], red: Container[str] = ()) -> None:
+    """Print the lines at once. Ansible would quote and wrap them if it printed them as part of a result."""
+    show(f"\n{_report_text(lines, red)}")
+
+
+def _report_text(lines: list[str], red: Container[str]) -> str:
+    return "".join(f"{stringc(printable(line), C.COLOR_ERROR) if line in red else printable(line)}\n" for line in lines)

@@ -1,0 +1,9 @@
+---
+- name: Begin the review
+  ansible.builtin.import_tasks: begin_review.yml
+
+- name: Apply rules and sets
+  ansible.builtin.import_tasks: rules.yml
+
+- name: End the review
+  ansible.builtin.import_tasks: end_review.yml
