@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs the module that the option ``nodenet_module`` names, for the playbooks plan and apply.
+"""Runs the module that the option ``nodenet_module`` names, for the roles and the playbooks plan and apply.
 
 In each run, Ansible parses and packs all imports of each module. That takes longer than the module's work on a small
 node, and these modules share most of their code. With this file, Ansible does it once.
@@ -39,12 +39,31 @@ def main() -> None:
                                 "compares_all": {"type": "bool", "default": False}}, supports_check_mode=True)
         runs = [_validated(run["module"], run["options"]) for run in module.params["runs"]]
         exit_with(module, lambda: outlook(runs, module.params["compares_all"]))
+    elif name == "checks":
+        _run_checks()
     elif name == "preview":
         _run_preview()
     else:
         from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
         definition = _definition(name)
         run_module(_ansible_module(definition.options), definition)
+
+
+def _run_checks() -> None:
+    """Run several modules in check mode, up to one that fails. One with invalid options is left to run alone."""
+    from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import check_module
+    module = AnsibleModule({MODULE_OPTION: {"type": "str"}, "runs": {"type": "list", "elements": "dict"}},
+                           supports_check_mode=True)
+    results = {}
+    for run in module.params["runs"]:
+        definition = _definition(run["module"])
+        checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(run["options"])
+        if checked.error_messages:
+            break
+        results[run["module"]] = check_module(definition, checked.validated_parameters)
+        if results[run["module"]].get("failed"):
+            break
+    module.exit_json(changed=False, checked=results)
 
 
 def _run_preview() -> None:

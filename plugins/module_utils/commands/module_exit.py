@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -25,21 +25,28 @@ MODULE_OPTION = "nodenet_module"
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
     """Run an action, and exit the module with its result or with the message of its exception, and with ``more``."""
-    try:
-        result = action()
-    except ReconcileError as error:
-        module.fail_json(msg=_message(module, error), **error.details, **more)
-    except OutdatedAgentError as error:
-        module.fail_json(msg=_message(module, error), changed=False, **{AGENT_OUTDATED: True}, **more)
-    except (NetfilterError, ValueError, PermissionError) as error:
-        module.fail_json(msg=_message(module, error), changed=False, **more)
+    result, has_failed = outcome_of(action, module.params)
+    if has_failed:
+        module.fail_json(**result, **more)
     module.exit_json(**result, **more)
 
 
-def _message(module: AnsibleModule, error: Exception) -> str:
+def outcome_of(action: Callable[[], dict[str, Any]], params: Mapping[str, Any]) -> tuple[dict[str, Any], bool]:
+    """Return the result of an action or the message of its exception, and whether it has failed."""
+    try:
+        return action(), False
+    except ReconcileError as error:
+        return {"msg": _message(params, error), **error.details}, True
+    except OutdatedAgentError as error:
+        return {"msg": _message(params, error), "changed": False, AGENT_OUTDATED: True}, True
+    except (NetfilterError, ValueError, PermissionError) as error:
+        return {"msg": _message(params, error), "changed": False}, True
+
+
+def _message(params: Mapping[str, Any], error: Exception) -> str:
     """Return the text of an error, which can quote rules. Ansible would print control characters as they are."""
     text = "\n".join(map(printable, str(error).split("\n")))
-    is_offline = module.params.get("state") == "rendered" or bool(module.params.get("saves"))
+    is_offline = params.get("state") == "rendered" or bool(params.get("saves"))
     # A ValueError is about the input.
     advice = missing_privileges(error, uses_kernel=not is_offline and not isinstance(error, ValueError))
     return f"{advice}. The error was: {text}" if advice else text

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import gc
+from functools import partial
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -20,7 +21,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
 from ..reconcile.states import ModuleOptions
-from .module_exit import WARNINGS, exit_with
+from .module_exit import WARNINGS, exit_with, outcome_of
 
 
 def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:
@@ -28,21 +29,32 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     warnings: list[str] = []
+    exit_with(module, partial(_run, definition, module.params, module.check_mode, warnings), **{WARNINGS: warnings})
 
-    def action() -> dict[str, Any]:
-        options = definition.options.from_params(with_one_file(module.params), module.check_mode)
-        inputs = options.INPUTS
-        if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
-            # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
-            raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
-        context = RunContext(options, definition.tables)
-        try:
-            session = run_entry_session if "exclusive" in options.table() else run_session
-            result = session(definition, options, context)
-            if options.state == "absent" and module.params.get("services"):
-                context.warnings += unnamed_removals(module.params["services"], result.plans)
-        finally:
-            warnings.extend(printable(text_of(warning)) for warning in context.warnings)
-        return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
 
-    exit_with(module, action, **{WARNINGS: warnings})
+def check_module(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> dict[str, Any]:
+    """Return what ``run_module`` exits with in check mode. ``params``: the validated parameters."""
+    gc.disable()
+    warnings: list[str] = []
+    result, has_failed = outcome_of(partial(_run, definition, params, True, warnings), params)
+    if has_failed:
+        result["failed"] = True
+    return {**result, WARNINGS: warnings}
+
+
+def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
+         warnings: list[str]) -> dict[str, Any]:
+    options = definition.options.from_params(with_one_file(params), check_mode)
+    inputs = options.INPUTS
+    if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
+        # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
+        raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
+    context = RunContext(options, definition.tables)
+    try:
+        session = run_entry_session if "exclusive" in options.table() else run_session
+        result = session(definition, options, context)
+        if options.state == "absent" and params.get("services"):
+            context.warnings += unnamed_removals(params["services"], result.plans)
+    finally:
+        warnings.extend(printable(text_of(warning)) for warning in context.warnings)
+    return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)

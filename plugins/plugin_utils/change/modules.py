@@ -21,6 +21,7 @@ from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
+from .checked_ahead import CheckedAhead, assume_results
 from .losses import node_traffic, refuses_losses
 from .review import with_options
 
@@ -74,8 +75,10 @@ class NodeModules:
             # The modules report a node that cannot be reached or read.
             self._values[STORED_BEFORE] = self._outcome_of(self._run_on_state_dir, "node_agent",
                                                            {"state": "forgotten", "modules": []}, {})
-        for name in self.names():
-            result = self._outcome_of(self._run_module, name, demands)
+        names = self.names()
+        ahead = CheckedAhead(names, lambda name: self._demanded(name, demands, assume_results(self._variables, names)))
+        for name in names:
+            result = self._outcome_of(self._run_module, name, demands, ahead)
             if name == KUBE_PROXY:
                 self._values["kube_nat_result"] = result
             yield name, result
@@ -93,7 +96,7 @@ class NodeModules:
         if has_only_services or any(arguments.get("saves") for arguments in self.sent.values()):
             return None
         # Alone, kube-proxy's rules change no entry, and their effects are known.
-        runs = [{"module": name, "options": _for_outlook(name, self.sent[name])}
+        runs = [{"module": name, "options": _for_outlook(self.sent[name])}
                 for name in changing if compares_all or changing != [KUBE_PROXY]]
         return self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
 
@@ -118,17 +121,22 @@ class NodeModules:
         return dict(action.run(task_vars={**self._values, "nodenet_role_options": False,
                                           "nodenet_task_options": {"state_dir": "node_state_dir", **names}}))
 
-    def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
-        options = self.options(module)
-        add_demands(module, options, demands)
-        if self.refuses_losses:
-            accept_losses(options)
+    def _run_module(self, module: str, demands: Demands, ahead: CheckedAhead) -> dict[str, Any]:
+        options = self._demanded(module, demands, self._variables)
         action = self._load(KUBE_PROXY, module, options.values)
         if demands.only_checks:
             action._task.check_mode, action._task.diff = True, False
-        result = dict(action.run_module(options, self._values))
-        self.sent[module] = action.sent_arguments
+            _options, self.sent[module], result = ahead.check(action, module, options, self._values)
+        else:
+            result = action.run_module(options, self._values)
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
+
+    def _demanded(self, module: str, demands: Demands, variables: Variables) -> Options:
+        options = task_options(module, {}, variables)
+        add_demands(module, options, demands)
+        if self.refuses_losses:
+            accept_losses(options)
+        return options
 
     def _load(self, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
         action = load_action(self._action, plugin, module, arguments, self._templar)
@@ -146,9 +154,10 @@ class NodeModules:
         return result
 
 
-def _for_outlook(module: str, sent: Mapping[str, Any]) -> dict[str, Any]:
+def _for_outlook(sent: Mapping[str, Any]) -> dict[str, Any]:
     """Return the arguments that a module has got, for a second run on the node."""
-    arguments = {**sent, "review": False} if module == KUBE_PROXY else dict(sent)
+    # The module has passed these checks on the node's own rules.
+    arguments = {name: value for name, value in sent.items() if name not in ("review", "refuse", "expect_plan")}
     if sent.get("cluster_sha256") and sent.get("remote_src") is True:
         # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
         arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]

@@ -26,6 +26,7 @@ from ..common.report.groups import read_result, read_results
 from ..common.report.output import show_report
 from ..common.report.results import Recorder, error_of, results_folder
 from ..common.settings import Options, Variables
+from .checked_ahead import Checked
 from .decision import NodePlan
 from .losses import refuses_losses
 from .modules import NodeModules, accept_losses
@@ -33,7 +34,7 @@ from .report.fleet import Fleet, read_fleet
 from .report.formats import format_lines, format_summary, format_table
 from .report.outcome import plan_failure_message
 
-_RESULTS = "nodenet-review-results"
+_RESULTS, _AHEAD = "nodenet-review-results", "ahead"
 _CHECKS, _REHEARSES, _APPROVED = "checks", "rehearses", "approved"
 _STAGES = HostNotes("review-stages")
 #: The hosts that the next summary covers, each with its error, if it has one.
@@ -81,10 +82,14 @@ class HostReview:
             accept_losses(options)
         return options
 
-    def record(self, module: str, arguments: Mapping[str, Any], result: dict[str, Any]) -> None:
-        """Store the result of a module, and the arguments that the node has got."""
-        if not self.is_open:
-            return
+    def checked_ahead(self) -> dict[str, Checked]:
+        """Return the runs that the task of an earlier module has made for later ones."""
+        return {module: Checked(*run) for module, run in (read_result(self._folder / f"{_AHEAD}.json") or {}).items()}
+
+    def record(self, module: str, arguments: Mapping[str, Any], result: dict[str, Any],
+               ahead: dict[str, Checked]) -> None:
+        """Store the result of a module, the arguments that the node has got, and the runs of later modules."""
+        Recorder(_RESULTS, self._host, _AHEAD).write(ahead)
         Recorder(_RESULTS, self._host, module).write(result)
         Recorder(_RESULTS, self._host, f"{module}-arguments").write(dict(arguments))
         if result.get("failed"):

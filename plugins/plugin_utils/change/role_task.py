@@ -10,7 +10,9 @@ from typing import Any
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ..common.module_task import run_task
 from ..common.report.diff import IS_SUMMARISED
-from ..common.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on
+from ..common.role_defaults import ROLE_DEFAULTS
+from ..common.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
+from .checked_ahead import CheckedAhead, assume_results
 from .role_review import HostReview
 
 
@@ -20,12 +22,18 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     review = HostReview(variables, bool(action._task.check_mode))
 
     def run_module(options: Options) -> dict[str, Any]:
-        is_alone = _modules_of_role(module, variables) == [KUBE_PROXY]
+        modules = _modules_of_role(module, variables)
+        is_alone = modules == [KUBE_PROXY]
         action.shares_payload = not is_alone
-        result: dict[str, Any] = action.run_module(review.adjust(options), variables.raw)
-        review.record(module, action.sent_arguments, result)
+        if not review.is_open:
+            return dict(action.run_module(review.adjust(options), variables.raw))
+        ahead = CheckedAhead(modules, lambda name: review.adjust(task_options(name, {}, assume_results(
+            variables.of_values({**ROLE_DEFAULTS, **variables.raw}), modules))))
+        ahead.waiting = review.checked_ahead()
+        _options, sent, result = ahead.check(action, module, review.adjust(options), variables.raw)
+        review.record(module, sent, result, ahead.waiting)
         # A module knows only the old rules of the others, and nothing of other nodes.
-        return {**result, IS_SUMMARISED: True} if review.is_open and not is_alone else result
+        return result if is_alone else {**result, IS_SUMMARISED: True}
 
     with review.noting_errors(module):
         result = run_task(action._task, variables, run_module)
@@ -38,4 +46,6 @@ def _modules_of_role(module: str, variables: Variables) -> list[str]:
     """Return the modules that are switched on in the role of a task. Raises ``ValueError``."""
     if variables.get("nodenet_node_options"):
         return [name for name in MODULE_ORDER if is_switched_on(name, variables)]
-    return [KUBE_PROXY] if module == KUBE_PROXY else [name for name in CALICO_MODULES if is_switched_on(name, variables)]
+    if module == KUBE_PROXY:
+        return [KUBE_PROXY]
+    return [name for name in CALICO_MODULES if is_switched_on(name, variables)]
