@@ -10,7 +10,7 @@ are a guess: a result is used only if its module then has exactly these options.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleError
@@ -35,7 +35,7 @@ class CheckedAhead:
         self._modules, self._guess_options = modules, guess_options
         self.waiting: dict[str, Checked] = {}
 
-    def check(self, action: Any, module: str, options: Options, variables: dict[str, Any]) -> Checked:
+    def check(self, action: Any, module: str, options: Options, variables: Mapping[str, Any]) -> Checked:
         """Return the run of a module. ``action``: the plugin of ``kube_nat_chains``, for a task in check mode."""
         checked = self.waiting.pop(module, None)
         if checked and _as_text(checked.options) == _as_text(options.values):
