@@ -323,7 +323,7 @@ PAIRS = [(role, module) for role, modules in MODULES.items() for module in modul
 @pytest.mark.slow
 @pytest.mark.parametrize(("role", "module"), PAIRS)
 def test_a_role_sets_all_options_of_its_modules(role: str, module: str) -> None:
-    tasks = (TOP / f"roles/{role}/tasks/main.yml").read_text()
+    tasks = (TOP / f"roles/{role}/tasks/rules.yml").read_text()
     assert f"metal.nodenet.{module}:" in tasks
     assert role_variables(module).keys() == _documented(module).keys() - INTERNAL
 

@@ -1,0 +1,158 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The roles end with the summary of a plan, and refuse losses on its decision."""
+
+from __future__ import annotations
+
+import random
+import re
+from contextlib import ExitStack
+
+import pytest
+import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
+from support.change_window import FLOATING, POOL, Window
+from support.fleet import TOP, Fleet
+from support.playbooks import run_playbook
+from support.random_windows import Inventory
+from support.window_network import NODES, WindowNetwork
+
+pytestmark = pytest.mark.slow
+MOVES = f"floating IP {FLOATING} moves from node1 to node2"
+NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
+REFUSES = {"node_refuse": ["losses"]}
+
+
+@pytest.fixture
+def window(tmp_path):
+    with ExitStack() as stack:
+        yield Window(stack, tmp_path, "iptables")
+
+
+def site(fleet, *options, play=None, **variables):
+    play = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], **(play or {})}
+    return run_playbook(fleet.folder, str(fleet.write("site.yml", [play])), *options, environment={
+        "ANSIBLE_PIPELINING": "True", "ANSIBLE_SHOW_CUSTOM_STATS": "True"}, **variables)
+
+
+def summaries(run):
+    """Return the lines of each summary: the changes, the table with its warnings, and the number of nodes."""
+    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)+\n)?((?:WARNING.*\n)*nodes +module +changes\n(?:.+\n)+\n\d+ nodes?: .*)"
+    return [(changes + table).splitlines() for changes, table in re.findall(pattern, run.stdout)]
+
+
+def set_host(fleet, host, **variables):
+    inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
+    inventory["all"]["children"]["nodes"]["hosts"][host].update(variables)
+    fleet.write("inventory.yml", inventory)
+
+
+def set_window(window, floating_hosts, **variables):
+    window.set(floating_hosts, node_cluster="cluster.json", **variables)
+
+
+def test_the_review_of_the_readme(window):
+    set_window(window, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
+               calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
+    run = site(window.fleet, "--check", "--diff", **REFUSES).failed("Losses are refused: 203.0.113.0/24 is blocked")
+    [summary] = summaries(run)
+    assert [summary] == summaries(window.fleet.playbook("plan").ok())
+    assert "What changes for connections" not in run.stdout
+    assert "+-A cali-cidr-block" in run.stdout
+    shown = (TOP / "README.md").read_text().partition("```text\n")[2].partition("```")[0]
+    for part in shown.split("…"):
+        assert " ".join(part.split()) in " ".join(" ".join(summary).split()), "\n".join(summary)
+    counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
+    assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",
+                      "nodenet_review_failed_hosts": "0"}
+    # AWX passes them to later jobs as variables.
+    assert not list(misspelled(counts))
+
+
+def test_a_real_run_refuses_losses_as_the_summary_does(window):
+    fleet = window.fleet
+    before = fleet.saves()
+    set_window(window, [], calico_nat_masq_pools=[POOL, NEW_POOL], node_prerequisites=True,
+               prerequisites_sysctl_file=str(fleet.folder / "sysctl.conf"), prerequisites_install=False,
+               prerequisites_br_netfilter=False)
+    set_host(fleet, "node1", **REFUSES)
+    run = site(fleet).failed(f"Losses are refused: floating IP {FLOATING} is removed from node1")
+    assert run.count("failed") == dict.fromkeys(fleet.nodes, 1)
+    assert (run.changed(), fleet.saves(), (fleet.folder / "sysctl.conf").exists()) == (False, before, False)
+    # Alone, node1 loses the floating IP. The host that takes it over refuses nothing.
+    set_window(window, ["node2"])
+    set_host(fleet, "node1", **REFUSES)
+    run = site(fleet).ok()
+    assert run.count("changed") == {"node1": 1, "node2": 1, "node3": 0}
+    assert summaries(run)[0][0].startswith(MOVES)
+    assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
+
+
+def test_each_batch_has_a_summary_that_names_its_failed_hosts(window):
+    set_window(window, ["node2"], **REFUSES)
+    set_host(window.fleet, "node1", kube_nat_masquerade_bit=99)
+    include = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
+    run = site(window.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
+    first, second = summaries(run)
+    assert first[0].startswith(f"floating IP {FLOATING} is added on node2")
+    assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(first))
+    assert first[-1] == "2 nodes: 1 to change, 0 unchanged, 1 failed"
+    assert second[-1] == "1 node: 0 to change, 1 unchanged"
+    assert '"nodenet_review_failed_hosts": 1' in run.stdout
+
+
+def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
+    set_window(window, ["node3"], calico_nat_refuse=["losses"], calico_nat_families=["ipv4"],
+               calico_nat_state_dir="{{ node_state_dir }}")
+    set_host(window.fleet, "node2", calico_nat_masq_pools=[{**POOL, "masquerade": False}])
+    role = {"role": "metal.nodenet.calico_nat", "when": "inventory_hostname != 'node1'"}
+    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16 is no")
+    [summary] = summaries(run)
+    assert summary[-1] == "2 nodes: 2 to change, 0 unchanged"
+    assert run.count("failed") == {"node1": 0, "node2": 1, "node3": 1}
+
+
+def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has_a_reason(window):
+    set_window(window, ["node2"], node_persistence=True, persistence_units="never", **REFUSES)
+    run = site(window.fleet, "--check", "--diff", "--skip-tags=calico_nat", "--limit=node1").ok()
+    assert summaries(run) == [["no connection changes on node1", "", "nodes  module           changes",
+                               "node1  kube_nat_chains  configuration", "", "1 node: 1 to change, 0 unchanged"]]
+    assert "# The last-applied configuration changes" in run.stdout
+    assert "the node agent of this version is installed" in run.stdout
+
+
+def test_module_defaults_reach_modules_that_were_checked_ahead(window):
+    set_window(window, ["node1"])
+    defaults = {"metal.nodenet.calico_masq": {"nat_port_range": "40000:41000"}}
+    run = site(window.fleet, "--check", "--diff", "--limit=node1", play={"module_defaults": defaults}).ok()
+    assert "40000-41000" in run.stdout
+
+
+def set_inventory(fleet, inventory):
+    for host in NODES:
+        set_host(fleet, host, **{role_variables(module)[option][0]: None if value == "" else value
+                                 for module, options in inventory.options(host).items()
+                                 for option, value in options.items()})
+
+
+@pytest.mark.parametrize(("seed", "kind"), [(1, "iptables"), (2, "nftables")])
+def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind):
+    chance = random.Random(seed)
+    with ExitStack() as stack:
+        network = WindowNetwork(stack)
+        fleet = Fleet(tmp_path, {host: network.hosts[host] for host in NODES}, node_calico_nat=True,
+                      node_prerequisites=False, node_persistence=False, calico_nat_host_ips=False, kube_nat_mode=kind,
+                      calico_nat_dataplane=kind)
+        set_inventory(fleet, Inventory())
+        site(fleet).ok()
+        for _window in range(2):
+            inventory = Inventory()
+            edits = [inventory.edit(chance) for _edit in range(6)]
+            set_inventory(fleet, inventory)
+            planned, checked = fleet.playbook("plan", **REFUSES), site(fleet, "--check", "--diff", **REFUSES)
+            [summary] = summaries(planned)
+            assert summaries(checked) == [summary], edits
+            assert summary[0].split()[0] != "nodes", "the summary has no change"
+            assert bool(checked.code) == bool(planned.code) == summary[0].startswith("LOSS"), checked.text
