@@ -23,7 +23,6 @@ from playwright.sync_api import sync_playwright
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from support.builders import endpoint, endpoint_slice, service
-from support.change_window import POOL, Window
 from support.fleet import TOP, Fleet
 from support.node import node
 from support.playbooks import PlaybookRun
@@ -48,7 +47,7 @@ def main(arguments: list[str]) -> int:
     for source in sorted(IMAGES.glob("*.dot")):
         subprocess.run(["dot", "-Tsvg", "-o", str(source.with_suffix(".svg")), str(source)], check=True)
     if not arguments:
-        for scene in (_wrong_rule, _three_jobs, _firewall, _kernel_settings, _lost_tunnel, _switch):
+        for scene in (_wrong_rule, _firewall, _kernel_settings, _lost_tunnel, _switch):
             with ExitStack() as cleanup:
                 folder = Path(cleanup.enter_context(TemporaryDirectory(prefix="nodenet-")))
                 scene(folder, cleanup)
@@ -68,14 +67,6 @@ def _wrong_rule(folder: Path, cleanup: ExitStack) -> None:
     print((folder / ".nodenet/plan.md").read_text(encoding="utf-8"))
     _print_result(fleet.playbook("apply", nodenet_plan=".nodenet/plan.json").ok())
     _print_result(fleet.playbook("nftables_readiness"))
-
-
-def _three_jobs(folder: Path, cleanup: ExitStack) -> None:
-    """One plan moves a floating IP, adds a pool and blocks two ranges."""
-    Window(cleanup, folder, "iptables").plan(
-        ["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
-        calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
-    _screenshot(folder / ".nodenet/plan.html", "plan", "h1", "#traffic details")
 
 
 def _flannel(folder: Path, cleanup: ExitStack) -> tuple[TunnelCluster, Fleet]:

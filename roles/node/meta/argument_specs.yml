@@ -116,7 +116,8 @@ argument_specs:
         description:
           - Effects on new connections that a run must not have, such as C([dropped, rejected]). If the plan of a module
             has one of them, it fails before it writes. The documentation of M(metal.nodenet.kube_nat_chains) lists all
-            effects. The playbook apply adds those in C(nodenet_refuse).
+            effects. C(losses) refuses the losses in the summary of all modules and hosts instead. The playbook apply
+            adds the effects in C(nodenet_refuse).
         type: list
         elements: str
       node_guard: &node_guard
