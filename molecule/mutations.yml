@@ -235,8 +235,8 @@
 - what: All nodes are in one batch
   scenario: fleet
   file: playbooks/vars/hosts.yml
-  old: "serial: >-\n  {{ nodenet_serial\n"
-  new: "serial: >-\n  {{ '100%'\n"
+  old: "query('nodenet_variable', 'nodenet_serial', hosts=fleet_hosts)[0]"
+  new: "'100%'"
 - what: Nodes with the same changes do not share a line
   scenario: fleet
   file: plugins/plugin_utils/common/report/groups.py

@@ -7,7 +7,7 @@
 #
 # Variables: those of verify.yml that concern the audit of running nodes, such as nodenet_access, and
 #
-#   nodenet_archive  the path of the archive (default: collected.tar.gz in nodenet_dir)
+#   the table in docs/playbooks.md
 - name: Audit all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -20,7 +20,7 @@
     fleet_ignore_plan: true
     fleet_reads_only: true
     fleet_pod_access: true
-    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
+    fleet_record_changes: "{{ query('nodenet_variable', 'nodenet_recheck_delay')[0] | int > 0 }}"
     fleet_audit: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:

@@ -7,19 +7,7 @@
 #
 # Variables: nodenet_hosts, nodenet_dir and the source of the cluster as in plan.yml, and
 #
-#   source             a pod as NAMESPACE/NAME, the name of a node, or an address
-#   destination        a Service or a pod as NAMESPACE/NAME or NAMESPACE/NAME:PORT, with the name or number of a port.
-#                      The prefix pod/ selects the pod if a Service has the same name. Or ADDRESS:PORT, with an IPv6
-#                      address in brackets. Or DNS-NAME:PORT, which the source resolves. A number can have a
-#                      protocol, as in 53/udp
-#   service            another name for destination
-#   nodenet_frontend   for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
-#   nodenet_via        the node whose node port is used, or at which packets from outside arrive
-#   nodenet_connect    whether to open real connections from the source, and to follow their packets (default false)
-#   nodenet_watch      for a source outside the cluster: seconds for which the nodes watch for its packets
-#   nodenet_max_nodes  how many nodes are read or watched at most (default 10)
-#   nodenet_access     pod reads each node on the path through a pod, as in verify.yml
-#   nodenet_saves      saved states of the nodes, as in verify.yml. No node is accessed
+#   the table in docs/playbooks.md
 - name: Explain a connection
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -66,7 +54,8 @@
       become: true
       vars:
         fleet_next: "{{ (fleet_read | default(fleet_question)).unread[0] }}"
-      loop: "{{ range(1, (12 * nodenet_max_nodes | default(10) | int if fleet_question.unread else 0) + 1) | list }}"
+        fleet_max_nodes: "{{ query('nodenet_variable', 'nodenet_max_nodes')[0] }}"
+      loop: "{{ range(1, (12 * fleet_max_nodes | int if fleet_question.unread else 0) + 1) | list }}"
       loop_control:
         break_when: fleet_read.unread | default([]) | length == 0
       register: fleet_read

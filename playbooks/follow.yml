@@ -7,13 +7,7 @@
 #
 # Variables: those of the role metal.nodenet.follow, and
 #
-#   nodenet_hosts                 hosts to change (default all)
-#   nodenet_follow_floating_ips   also grant the right to read Pods and WorkloadEndpoints (default false)
-#   follow_kubeconfig             kubeconfig that may create the account. With follow_context, it defaults to that of
-#                                 nodenet_cluster_api or of the inventory plugin metal.nodenet.cluster
-#   follow_token                  install this token, and create no account
-#   follow_conntrack_timeouts     default here: those of kube-proxy
-#   follow_state                  absent removes the service and its token from the nodes. The account stays
+#   the table in docs/playbooks.md
 - name: Follow the cluster
   hosts: "{{ fleet_hosts }}"
   strategy: linear

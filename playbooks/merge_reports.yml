@@ -6,8 +6,7 @@
 #
 # Variables: nodenet_fail_on, nodenet_ignore and nodenet_dir as in verify.yml, and
 #
-#   nodenet_reports  a list with paths of verify.json files to merge, too
-#   nodenet_hosts    the hosts that must have a result (default all)
+#   the table in docs/playbooks.md
 - name: Merge the results of all slices
   hosts: "{{ groups | metal.nodenet.node_hosts(nodenet_hosts | default(none), required=true) }}"
   strategy: linear

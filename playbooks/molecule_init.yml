@@ -7,10 +7,7 @@
 #
 # Variables:
 #
-#   nodenet_ci        github or gitlab: also write requirements.yml and a CI file, which runs the scenario on each pull
-#                     request and a plan after the merge. See docs/ci.md
-#   nodenet_proposed  with nodenet_ci: also write a CI file that previews these manifests on each pull request. That
-#                     job also gets nodenet_proposed_deletions, nodenet_saves and nodenet_refuse. See docs/preview.md
+#   the table in docs/playbooks.md
 - name: Copy the Molecule scenario
   hosts: "{{ groups | metal.nodenet.node_hosts('localhost') }}"
   gather_facts: false

@@ -6,7 +6,7 @@
 #
 # Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir of the nodes; and
 #
-#   nodenet_rollback_run  the run to undo: newest (default), the id of a run, or last_per_node
+#   the table in docs/playbooks.md
 - name: Roll back
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -41,7 +41,7 @@
 
     - name: Select the run
       nodenet_select_run:
-        run: "{{ nodenet_rollback_run | default('newest') }}"
+        run: "{{ query('nodenet_variable', 'nodenet_rollback_run')[0] }}"
         dir: "{{ fleet_dir }}"
         status_variable: fleet_status
       run_once: true

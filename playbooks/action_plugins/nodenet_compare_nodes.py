@@ -10,6 +10,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node, refusal
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import PLAN_AGAIN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
@@ -23,25 +24,24 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import I
 #: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
 _COMPARED = HostNotes("compared")
 _RESULTS = "nodenet-compared-results"
-_NOT_AS_PLANNED = ("not as planned, the table shows the reason. No node was changed. Run plan.yml again and review the "
-                   "new plan")
+_NOT_AS_PLANNED = f"not as planned. No node was changed, so {PLAN_AGAIN}"
 _REFUSED = "the run would break connections, the table shows which. No node was changed"
 
 
 class ActionModule(Step):
-    """With ``window``, compare one node. Without it, fail unless all nodes are as planned."""
+    """Compare one node. With ``judges_all``, fail unless all nodes are as planned."""
 
-    ARGUMENTS = {"window": {"type": "dict"}, "cluster": {"type": "str", "default": ""},
+    ARGUMENTS = {"judges_all": {"type": "bool", "default": False}, "cluster": {"type": "str", "default": ""},
                  # Some host refuses losses, so the results of all are summarised as in a plan.
                  "judges_losses": {"type": "bool", "default": False}}
 
-    def step(self, window: dict[str, Any] | None, cluster: str, judges_losses: bool) -> dict[str, Any]:
+    def step(self, judges_all: bool, cluster: str, judges_losses: bool) -> dict[str, Any]:
         """Return a task as skipped if its node is not as planned. The table shows the reason."""
-        if window is None:
+        if judges_all:
             return self._judge_all(judges_losses)
         try:
             modules = NodeModules(self, self.variables, cluster)
-            plan, failure = check_node(self.host, modules, Window(window, bool(self._task.check_mode)), judges_losses)
+            plan, failure = check_node(self.host, modules, Window.of_host(self.host, modules), judges_losses)
             if judges_losses and not failure:
                 plan.record(_RESULTS, self.host, modules.refuses_losses)
         except INPUT_ERRORS as error:
@@ -68,7 +68,8 @@ class ActionModule(Step):
         if not groups:
             return {}
         stopped = [host for hosts in groups.values() for host in hosts]
-        reason = _REFUSED if losses.keys() == set(stopped) else _NOT_AS_PLANNED
+        causes = first_of((f"{compact_hosts(hosts)}: {problem}" for (_outcome, problem), hosts in groups.items()), ". ")
+        reason = _REFUSED if losses.keys() == set(stopped) else f"{_NOT_AS_PLANNED}. {causes}"
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
                 "msg": f"{compact_hosts(stopped)}: {reason}"}
 

@@ -21,14 +21,14 @@ class ActionModule(Step):
     """Run the modules in check mode, and compare their results with the plan."""
 
     _requires_connection = True
-    ARGUMENTS = {"window": {"type": "dict", "required": True}, "cluster": {"type": "str", "default": ""},
+    ARGUMENTS = {"cluster": {"type": "str", "default": ""},
                  "run_id": {"type": "str", "required": True}, "dir": {"type": "str", "required": True},
                  "selects_objects": {"type": "bool", "default": False}}
 
     def step(self, **arguments: Any) -> dict[str, Any]:
-        """Return ``changes``, the modules that must write, ``probes``, and ``python`` if Ansible needs a newer one."""
-        window = Window(arguments["window"], bool(self._task.check_mode))
+        """Return ``changes``, the modules that must write, the probes, and ``python`` if Ansible needs a newer one."""
         modules = NodeModules(self, self.variables, arguments["cluster"])
+        window = Window.of_host(self.host, modules)
         (results, _outlook), failure = check_node(self.host, modules, window)
         changes = [name for name, result in results.items() if result.get("changed")]
         # The rules may be right only until the guard of another run expires. Arming finds that guard, too.
@@ -40,7 +40,8 @@ class ActionModule(Step):
         if changes and window.has_guard and not self._task.check_mode:
             self._note_run(arguments["dir"], arguments["run_id"])
         python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")
-        return {**task_result(results, modules.facts), "changes": changes, "probes": window.probes, "python": python}
+        return {**task_result(results, modules.facts), "changes": changes, "probes": window.probes,
+                "probe_tasks": window.probe_tasks, "python": python}
 
     def _note_run(self, folder: str, run_id: str) -> None:
         try:

@@ -9,7 +9,9 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import note_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host import preview_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
@@ -20,14 +22,15 @@ class ActionModule(Step):
 
     _requires_connection = True
     ARGUMENTS = {"cluster": {"type": "str", "default": ""}, "results_dir": {"type": "str", "required": True},
-                 "current_endpoints": {"type": "bool", "default": False},
                  # The directory with the input of a preview.
                  "preview": {"type": "str", "default": ""}}
 
-    def step(self, cluster: str, results_dir: str, current_endpoints: bool, preview: str) -> dict[str, Any]:
+    def step(self, cluster: str, results_dir: str, preview: str) -> dict[str, Any]:
         """Return a task as skipped if a module has failed. The report shows the error."""
         if preview:
             return {"skipped": not preview_host(self, self.variables, preview, results_dir)}
+        settings = WindowSettings.of_host(self.host)
+        current_endpoints = settings.value("nodenet_current_endpoints")
         modules = NodeModules(self, self.variables, cluster)
         plan = NodePlan(dict(modules.run(Demands(only_checks=True, refuse=None, review=current_endpoints))))
         has_failed = any(result.get("failed") for result in plan.results.values())
@@ -35,6 +38,7 @@ class ActionModule(Step):
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.refuses_losses))
+            note_pins(self.host, settings, {name: modules.options(name) for name in plan.results}, *plan)
         plan.record(results_dir, self.host, modules.refuses_losses)
         FINISHED.add(self.host)
         return {"skipped": has_failed}

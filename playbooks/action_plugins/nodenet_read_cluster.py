@@ -9,6 +9,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import preview_variable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import HAS_SETTINGS, resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
@@ -36,15 +37,15 @@ class ActionModule(Step):
         "of_saves": {"type": "bool", "default": False},
         # Whether the playbook supports nodenet_connect.
         "can_connect": {"type": "bool", "default": False},
-        # Whether it supports nodenet_proposed.
-        "can_preview": {"type": "bool", "default": False}}
+        # Whether it is the playbook plan.
+        "is_plan": {"type": "bool", "default": False}}
 
     def step(self, report: dict[str, Any], source_variable: str, snapshot: dict[str, Any],
-             of_saves: bool, can_connect: bool, can_preview: bool) -> dict[str, Any]:
+             of_saves: bool, can_connect: bool, is_plan: bool) -> dict[str, Any]:
         """Return the snapshot; a result without a path if the hosts have their own input, and for a preview."""
         run_action(self, "plan_report", {**report, "begin": True}, self.variables.raw)
         note_pending(report, self.variables, can_connect)
-        is_preview = can_preview and bool(preview_variable(self.variables))
+        is_preview = is_plan and bool(preview_variable(self.variables))
         has_pods = not is_preview and wants_pod(self.variables.get)
         check_playbook_values(self.variables)
         check_unloaded(self.variables, self._loader)
@@ -69,5 +70,8 @@ class ActionModule(Step):
             from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import start_pods
 
             start_pods(self.variables)
+        if is_plan:
+            resolve_settings(self.variables, self._task.get_play())
+            result = {**result, HAS_SETTINGS: True}
         # A playbook with a report changes no node.
         return {**result, "changed": False}

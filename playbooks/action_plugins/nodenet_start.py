@@ -11,64 +11,61 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import refuses_losses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import refuse_preview
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window, checked_windows
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
     save_snapshot,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_variables import variables_by_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.near_misses import OF_ROLLBACK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_checks import check_variables
 
+#: What the start of a run decides for all batches.
+_OF_RUN = ("run_id", "judges_losses", "compares_nodes")
+
 
 class ActionModule(Step):
     """Name the hosts of the batch. For apply, also read the cluster and compare it with the plan."""
 
     ARGUMENTS = {
-        "window": {"type": "dict"},
-        # The source of cluster_snapshot, and the directory for its files.
-        "source": {"type": "raw"}, "dest": {"type": "str"},
+        # For apply: the directory for snapshots, and the variable with the source of cluster_snapshot.
+        "dest": {"type": "str"}, "source_variable": {"type": "str"},
         # The result of this task at the start of the run.
         "run": {"type": "dict"},
         "rolls_back": {"type": "bool", "default": False}}
 
-    def step(self, window: dict[str, Any] | None, source: Any, dest: str, run: dict[str, Any] | None,
+    def step(self, dest: str | None, source_variable: str, run: dict[str, Any] | None,
              rolls_back: bool) -> dict[str, Any]:
-        """Return all hosts if this is the first batch. For apply, also return the snapshot and ``run_id``."""
+        """Return all hosts if this is the first batch. For apply, also return the snapshot and ``_OF_RUN``."""
         if not run:
-            check_variables(self.variables, self._task, self._loader, is_window=window is not None,
+            check_variables(self.variables, self._task, self._loader, is_window=dest is not None,
                             only=OF_ROLLBACK if rolls_back else None)
         batch, hosts = self.variables.get("ansible_play_batch"), self.variables.get("ansible_play_hosts_all")
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
         result: dict[str, Any] = {"hosts": list(hosts) if hosts[0] in batch and not run else []}
-        if window is None:
+        if dest is None:
             return result
         try:
             if not run:
                 refuse_preview(self.variables)
             # This refuses an invalid value.
             wants_pod(self.variables.get)
-            snapshot = self._input(Window(window, bool(self._task.check_mode)), source, dest, run)
+            snapshot = self._next_batch(run, source_variable, dest) if run else self._start(source_variable, dest)
         except (AnsibleError, *INPUT_ERRORS) as error:
             return {**result, "failed": True, "msg": getattr(error, "message", None) or str(error)}
         return {**snapshot, **result, "changed": False}
 
-    def _input(self, window: Window, source: Any, dest: str, run: dict[str, Any] | None) -> dict[str, Any]:
-        if run and not window.has_current_endpoints:
-            return run
-        snapshot = self._snapshot(window, source, dest)
-        problem = window.plan and window.plan.input_problem(snapshot)
-        if problem:
-            raise ValueError(problem)
-        if run:
-            return {**snapshot, "run_id": run["run_id"], "judges_losses": run["judges_losses"]}
+    def _start(self, source_variable: str, dest: str) -> dict[str, Any]:
+        settings = resolve_settings(self.variables, self._task.get_play())
+        windows = checked_windows(settings, bool(self._task.check_mode))
+        window = windows[self.host]
+        snapshot = self._input(window, source_variable, dest)
         if window.is_strict and not snapshot.get("counts", {}).get("Node"):
             Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
         run_id = runs.new_run_id()
@@ -77,8 +74,22 @@ class ActionModule(Step):
             show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
                  f"{window.guard_timeout} seconds after its change began. To undo the whole run:\n"
                  f"  {rollback_command(run_id)}")
-        judges_losses = any(refuses_losses(of_host) for _host, of_host in variables_by_host(self.variables))
-        return {**snapshot, "run_id": run_id, "judges_losses": judges_losses}
+        judges_losses = any(of_host.refuses_losses for of_host in settings.values())
+        return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,
+                "compares_nodes": judges_losses or any(of_host.plan_name for of_host in windows.values())}
+
+    def _next_batch(self, run: dict[str, Any], source_variable: str, dest: str) -> dict[str, Any]:
+        window = Window.of_host(self.host)
+        if not window.has_current_endpoints:
+            return run
+        return {**self._input(window, source_variable, dest), **{key: run[key] for key in _OF_RUN}}
+
+    def _input(self, window: Window, source_variable: str, dest: str) -> dict[str, Any]:
+        snapshot = self._snapshot(window, self.variables.get(source_variable), dest)
+        problem = window.plan and window.plan.input_problem(snapshot)
+        if problem:
+            raise ValueError(problem)
+        return snapshot
 
     def _snapshot(self, window: Window, source: Any, dest: str) -> dict[str, Any]:
         if source:

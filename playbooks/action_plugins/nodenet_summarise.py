@@ -4,7 +4,7 @@
 """The task that reports the results of all nodes. It has the options and the result of ``plan_report``.
 
 Further options: ``survey`` is the directory with the results of real connections. ``publish`` passes the report on to
-``merge_reports.yml``. ``window`` is the first argument of ``describe_window``.
+``merge_reports.yml``.
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window, host_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import HAS_SETTINGS, WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import READS_THROUGH_PODS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
@@ -45,20 +46,23 @@ class ActionModule(ActionBase):
         if problem:
             Display().warning(problem)
         # A merge has none of these.
-        arguments = {"survey": "", "publish": False, "window": None, "audit": True, **self._task.args}
-        survey, publishes, window = (arguments.pop(name) for name in ("survey", "publish", "window"))
+        arguments = {"survey": "", "publish": False, "audit": True, **self._task.args}
+        survey, publishes = arguments.pop("survey"), arguments.pop("publish")
         if survey:
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
-        is_preview = "preview" in arguments.get("snapshot", {})
-        if not boolean(arguments["audit"]) and not boolean(arguments["readiness"]) and not is_preview:
-            arguments["window"] = describe_window(window, arguments["hosts"], host_values(variables))
+        is_plan = HAS_SETTINGS in arguments.get("snapshot", {})
+        if is_plan:
+            inventory, pattern = variables.get("ansible_inventory_sources"), variables.get("fleet_hosts")
+            by_host = {host: WindowSettings.of_host(host) for host in arguments["hosts"]}
+            arguments["window"] = describe_window(inventory, pattern, variables.get("ansible_limit"), by_host)
         # A node can also hang after its result is recorded, as during real connections.
         results = results_folder(arguments.get("results_dir", ""))
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
                                if not any(module.error for module in read_host(results / host))}
         report = run_action(self, "plan_report", arguments, variables.raw)
-        if "plan_json" in report and not is_preview:
-            show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))
+        if is_plan and "plan_json" in report:
+            show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
+                           "nodenet_plan"))
         if boolean(publishes):
             # This is the result of the module set_stats. merge_reports.yml reads it.
             report["ansible_stats"] = {"data": report["stats"], "per_host": False, "aggregate": False}

@@ -26,12 +26,11 @@ class ActionModule(Step):
     """Do both in one task, so that a guard does not run while its node waits for the others of the batch."""
 
     _requires_connection = True
-    ARGUMENTS = {"window": {"type": "dict", "required": True}, "cluster": {"type": "str", "default": ""},
-                 "run_id": {"type": "str", "required": True}}
+    ARGUMENTS = {"cluster": {"type": "str", "default": ""}, "run_id": {"type": "str", "required": True}}
 
-    def step(self, window: dict[str, Any], cluster: str, run_id: str) -> dict[str, Any]:
+    def step(self, cluster: str, run_id: str) -> dict[str, Any]:
         """Return the diffs of all modules. ``armed`` is the run whose guard is armed, also after a failure."""
-        settings = Window(window, bool(self._task.check_mode))
+        settings = Window.of_host(self.host)
         modules = NodeModules(self, self.variables, cluster)
         armed, start = "", time.monotonic()
         if settings.has_guard:

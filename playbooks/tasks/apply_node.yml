@@ -15,7 +15,6 @@
 
     - name: Determine the changes
       nodenet_decide:
-        window: "{{ fleet_window }}"
         cluster: "{{ fleet_snapshot.path | default('') }}"
         run_id: "{{ fleet_run_id }}"
         dir: "{{ fleet_dir }}"
@@ -24,7 +23,7 @@
 
     - name: Change the rules
       ansible.builtin.include_tasks:
-        file: "{{ 'change_node_with_tasks.yml' if nodenet_probe_tasks | default('') else 'change_node.yml' }}"
+        file: "{{ 'change_node_with_tasks.yml' if fleet_decision.probe_tasks else 'change_node.yml' }}"
       when: fleet_decision.changes | length > 0
 
     - name: Enable or stop restoring after reboots and flushes

@@ -6,5 +6,5 @@
     state_dir: "{{ fleet_state_dir }}"
   register: fleet_confirmation
   when:
-    - fleet_commit_confirm
+    - fleet_is_armed
     - not ansible_check_mode

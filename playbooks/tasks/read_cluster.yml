@@ -23,7 +23,7 @@
       workloads: "{{ fleet_audit | default(false) }}"
     of_saves: "{{ fleet_of_saves | default(false) }}"
     can_connect: "{{ fleet_publishes | default(false) }}"
-    can_preview: "{{ fleet_previews | default(false) }}"
+    is_plan: "{{ fleet_previews | default(false) }}"
   run_once: true
   register: fleet_snapshot
 

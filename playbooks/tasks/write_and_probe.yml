@@ -2,7 +2,6 @@
 # Check mode writes nothing, so it runs no probes.
 - name: Start the rollback timer, and write the rules
   nodenet_write:
-    window: "{{ fleet_window }}"
     cluster: "{{ fleet_snapshot.path | default('') }}"
     run_id: "{{ fleet_run_id }}"
   register: fleet_written

@@ -5,8 +5,4 @@ fleet_hosts: >-
 fleet_slice: "{{ nodenet_slice | default(awx_workflow_job_id is defined) | bool }}"
 # The sizes of the batches. The keywords of a play do not see the variables of the inventory.
 # Those of the first play do not even see hostvars, so a play with batches must follow another one.
-fleet_serial: >-
-  {{ nodenet_serial
-     | default(hostvars[query('ansible.builtin.inventory_hostnames', fleet_hosts) | first | default('')]
-               ['nodenet_serial'])
-     | default([1, '20%', '100%']) }}
+fleet_serial: "{{ query('nodenet_variable', 'nodenet_serial', hosts=fleet_hosts)[0] }}"

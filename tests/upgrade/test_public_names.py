@@ -17,7 +17,7 @@ from pathlib import Path
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import PLAYBOOK_VARIABLES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import PLAYBOOK_VARIABLES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import audit_codes, readiness_codes
 from support.fleet import TOP
 
@@ -63,13 +63,13 @@ def plugins_and_roles():
 
 
 def playbooks():
-    """Yield the playbooks, and the variables that their comments describe and their tasks or plugins use."""
+    """Yield the playbooks, their variables, and those that their comments describe and their tasks use."""
     files = [path for pattern in ("*.yml", "tasks/*", "vars/*") for path in (TOP / "playbooks").glob(pattern)]
     yield from (f"playbook {path.stem}" for path in files if path.parent.name == "playbooks")
     lines = [line for path in files for line in path.read_text().splitlines()]
     described, used = ({name for line in lines if line.lstrip().startswith("#") == comment
                         for name in re.findall(r"\bnodenet_\w+", line)} for comment in (True, False))
-    yield from (f"playbook variable {name}" for name in described & (used | PLAYBOOK_VARIABLES))
+    yield from (f"playbook variable {name}" for name in described & used | PLAYBOOK_VARIABLES)
 
 
 def commands(prefix, parser):

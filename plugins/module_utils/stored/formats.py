@@ -34,12 +34,12 @@ def _with_feature_gates(old: Content) -> Content:
 
 
 def _with_losses_by_host(old: Content) -> Content:
-    """Return a plan with one list for each host. Version 4 has one for each module and effect."""
+    """Return a plan without pins, and with one list of losses by host. Version 4 has one by module and effect."""
     losses: Any = old.get("losses")
     with suppress(AttributeError, TypeError):
         losses = {host: [text for effects in modules.values() for texts in effects.values() for text in texts]
                   for host, modules in losses.items()}
-    return {**old, "losses": losses, "losses_in_old_words": True}
+    return {**old, "losses": losses, "losses_in_old_words": True, "pins": {}}
 
 
 # The state directory of a node.
@@ -74,6 +74,7 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 #: Version 3 adds ``losses``. An older plan counts as one that has shown none.
 #: Version 4 adds ``changes``, and has other words for the connections in ``losses``.
 #: Version 5 has one list of keys for each host in ``losses``, and all kinds of losses.
+#: It also adds ``pins``. An older plan pins no variable of the window, and no option.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
                        _with_losses_by_host], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.

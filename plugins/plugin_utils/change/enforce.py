@@ -5,29 +5,40 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
+from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.stored.format import StateError
+from ...module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ..common.cluster.file import load_items
 from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
 from .losses import ShownLosses
+from .modules import NodeModules
 from .objects import fixed_part, unreviewed_objects
+from .pins import changed_entries, changed_options, has_entries, pinned_part, weaker_settings
 from .report.plan_file import is_planned_input, read_plan
 from .review import unreviewed
+from .window_settings import WindowSettings
+
+PLAN_AGAIN = "run metal.nodenet.plan again and review the new plan"
+_Results = Mapping[str, Mapping[str, Any]]
 
 
 class EnforcedPlan:
     """A plan.json. Methods return what is not as planned; an empty text if everything is."""
 
-    def __init__(self, path: str, name: str, current_endpoints: bool) -> None:
+    def __init__(self, name: str, current_endpoints: bool) -> None:
         """``name``: the path as the user wrote it. Raises ``StateError``."""
-        self._name, self._plan = name, read_plan(path)
+        self._name, self._plan = name, read_plan(os.path.realpath(os.path.expanduser(name)))
         self._review = self._plan.get("review") if current_endpoints else None
         if current_endpoints and not self._review:
             raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {name} was not. "
-                             "Run plan.yml again with this variable, or apply without it")
+                             "Run metal.nodenet.plan again with this variable, or apply without it")
 
     @property
     def has_snapshot(self) -> bool:
@@ -40,42 +51,76 @@ class EnforcedPlan:
         if self._review:
             current = fixed_part(load_items(path) if path else [], self._review["modules"])
             found = first_of(unreviewed_objects(self._review, current), "; ")
-            return found and (f"More than endpoints has changed since the plan: {found}. Run plan.yml again and review "
-                              "the new plan")
+            return found and f"More than endpoints has changed since the plan: {found}. {PLAN_AGAIN.capitalize()}"
         if is_planned_input(self._plan, path):
             return ""
-        return (f"The input has changed since the plan. {self._name} was created at {self._plan.get('created')} from "
-                f"{self._plan['snapshot'].get('sha256') or 'no snapshot'}, but the input is now "
-                f"{snapshot.get('sha256') or 'no snapshot'}. No node was changed. Run plan.yml again and review the "
-                "new plan. If endpoints keep changing, plan and apply with nodenet_current_endpoints, or apply the "
-                "planned input with nodenet_planned_input")
+        objects = self._changed_objects(path)
+        return (f"The input has changed since the plan{objects and ': '}{objects}. {self._name} was created at "
+                f"{self._plan.get('created')} from {self._plan['snapshot'].get('sha256') or 'no snapshot'}, but the "
+                f"input is now {snapshot.get('sha256') or 'no snapshot'}. No node was changed. "
+                f"{PLAN_AGAIN.capitalize()}. If endpoints keep changing, plan and apply with "
+                "nodenet_current_endpoints, or apply the planned input with nodenet_planned_input")
 
-    def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]]) -> str:
+    def _changed_objects(self, path: str) -> str:
+        """Return what differs besides endpoints and Nodes; empty if the snapshot of the plan is gone."""
+        paths = [str(self._plan["snapshot"].get("path")), path]
+        # An older release has kept fewer fields.
+        if self._plan["snapshot"].get("format") == CLUSTER_SNAPSHOT.version and all(map(os.path.isfile, paths)):
+            with suppress(ClusterFileError, StateError, OSError):
+                return first_of(unreviewed_objects(*(fixed_part(load_items(file), MODULE_ORDER) for file in paths)),
+                                "; ")
+        return ""
+
+    def weaker_settings(self, host: str, settings: WindowSettings, hosts: int) -> Iterator[str]:
+        """Compare the settings of one host of a run with those that the plan has shown."""
+        return weaker_settings(self._pinned("variables", host) or {}, settings, hosts)
+
+    def node_problem(self, host: str, results: _Results, modules: NodeModules) -> str:
         """Compare the results of the modules on a host, by module, with the plan."""
-        hashes = self._plan["hosts"].get(host)
-        if not hashes:
+        if not self._plan["hosts"].get(host):
             return f"this node is not in {self._name}, or could not be planned"
-        if self._review:
-            return first_of(_unreviewed(self._review, host, hashes, results), "; ")
-        # Modules that are not in the plan must not change anything.
-        return "; ".join(f"{name}: expect_plan: the node or the input has changed since the plan"
-                         for name, one in results.items() if one.get("plan_sha256", "") not in ("", hashes.get(name)))
+        problems = {name: list(self._differences(host, name, results[name], modules)) for name in results}
+        entries: list[str] = []
+        differing = [name for name in results if problems[name] and has_entries(name)]
+        if any(results[name].get("plan_sha256") for name in differing):
+            outlook, planned = modules.outlook(results) or {}, self._pinned("entries", host)
+            entries = [text for name in differing if planned is not None and results[name].get("plan_sha256")
+                       for text in changed_entries(name, planned.get(name), outlook)]
+        return first_of([*self._switched_modules(host, results), *entries,
+                         *(text for texts in problems.values() for text in texts)], "; ")
 
-    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], traffic: Traffic) -> str:
+    def _pinned(self, part: str, host: str) -> dict[str, Any] | None:
+        return pinned_part(self._plan["pins"], part, host)
+
+    def _switched_modules(self, host: str, results: _Results) -> Iterator[str]:
+        hashes = self._plan["hosts"][host]
+        # An older release may lack a module, and its plan has pinned only changes.
+        is_pinned = bool(self._review) or self._pinned("options", host) is not None
+        for name in {**hashes, **results}:
+            has_changes = hashes.get(name) or results.get(name, {}).get("plan_sha256")
+            if (name in hashes) != (name in results) and (is_pinned or has_changes):
+                yield f"{name} was switched {'on' if name in results else 'off'} after the plan"
+
+    def _differences(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules) -> Iterator[str]:
+        planned, current = self._plan["hosts"][host].get(module), result.get("plan_sha256", "")
+        if planned is None:
+            return
+        if self._review:
+            stored = self._review["hosts"].get(host, {}).get(module)
+            texts = unreviewed(stored, self._review["changes"], planned, result) if stored else ["it was not reviewed"]
+            yield from (f"{module}: {text}" for text in texts)
+        elif current != planned:
+            # A node with nothing to change has the planned state, unless other options have dropped the change.
+            options = (self._pinned("options", host) or {}).get(module)
+            causes = [] if options is None else list(changed_options(module, options, modules.options(module)))
+            yield from causes
+            if current and not causes:
+                yield f"{module}: expect_plan: the node or the input has changed since the plan"
+
+    def loss_problem(self, host: str, results: _Results, traffic: Traffic) -> str:
         """Compare the losses that the modules would cause together with those that the plan has shown."""
         hashes = self._plan["hosts"][host]
         is_as_planned = all(result.get("plan_sha256") == hashes.get(name) for name, result in results.items())
         shown = ShownLosses(self._plan["losses"].get(host, ()), bool(self._plan.get("losses_in_old_words")))
         texts = first_of(shown.unshown(traffic, is_as_planned), "; ")
         return texts and f"nodenet_strict: {self._name} did not show these lost connections: {texts}"
-
-
-def _unreviewed(review: Mapping[str, Any], host: str, hashes: Mapping[str, str],
-                results: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
-    stored = review["hosts"].get(host, {})
-    for name in {**stored, **results}:
-        if name not in stored or name not in results:
-            yield f"{name} was switched {'on' if name in results else 'off'} after the plan"
-        else:
-            yield from (f"{name}: {text}"
-                        for text in unreviewed(stored[name], review["changes"], hashes[name], results[name]))

@@ -5,9 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import os
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple
+from urllib.parse import urlsplit
 
+from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.messages import short_repr
@@ -44,6 +47,32 @@ def probe_steps(probes: Any) -> Iterator[dict[str, Any]]:
                 raise ValueError(f"{where}.{key}: {short_repr(probe[key])} is not a number of 0 or more")
         _validates_certificates(probe, where)
         yield from ({"position": index, "kind": kind} for kind in KINDS if kind in probe)
+
+
+def describe_probe(probe: Mapping[str, Any], kind: str, own_names: Collection[str]) -> str:
+    """Return what a valid probe tests. Credentials, paths and queries of URLs and all arguments can be secret."""
+    try:
+        target = _target(probe, kind, own_names)
+    except (TypeError, ValueError):
+        target = ""
+    target = target or ("a URL" if kind == "url" else "a command")
+    return f"{probe['name']}: {target}, from the {probe.get('from', 'node')}"
+
+
+def _target(probe: Mapping[str, Any], kind: str, own_names: Collection[str]) -> str:
+    if kind == "command":
+        words = str(check_type_list(probe["command"])[0]).split() if probe["command"] else []
+        return f"the command {os.path.basename(words[0])}" if words and "=" not in words[0] else ""
+    if kind == "tcp":
+        protocol, host, port = "TCP", str(probe["tcp"]["host"]), probe["tcp"]["port"]
+    else:
+        url = urlsplit(str(probe["url"]))
+        # With an unescaped character in a password, a part of the credentials looks like the host.
+        if "@" in url.path + url.query + url.fragment or not url.hostname:
+            return ""
+        protocol, host, port = url.scheme.upper(), url.hostname, url.port
+    name = "the node" if host.lower() in own_names else host
+    return f"{protocol} to {name} port {port}" if port else f"{protocol} to {name}"
 
 
 def _validates_certificates(probe: Mapping[str, Any], where: str = "nodenet_probes") -> bool:

@@ -22,13 +22,27 @@ _NOT_FIXED = ("cluster", "cluster_sha256", "remote_src", "services", "endpoint_s
               "refuse", "review", "diff_limit", "lock_timeout", "takeover", "verify", "kube_proxy_mode")
 
 
+def fixed_options(module: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that describe the desired state, with their types and defaults."""
+    return _fixed(_validated(module, arguments))
+
+
+def _validated(module: str, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+    validator = ArgumentSpecValidator(ARGUMENTS[module]["argument_spec"])
+    return dict(validator.validate(dict(arguments)).validated_parameters)
+
+
+def _fixed(params: Mapping[str, Any]) -> dict[str, Any]:
+    options = {name: value for name, value in params.items() if name not in _NOT_FIXED and value is not None}
+    return dict(json.loads(json.dumps(options, default=str)))
+
+
 def with_options(module: str, arguments: Mapping[str, Any], result: Mapping[str, Any]) -> dict[str, Any]:
     """Return a module's result with the options of its task in ``review``."""
-    params = ArgumentSpecValidator(ARGUMENTS[module]["argument_spec"]).validate(dict(arguments)).validated_parameters
-    options = {name: value for name, value in params.items() if name not in _NOT_FIXED and value is not None}
+    params = _validated(module, arguments)
     detected = {name: one["value"] for name, one in (result.get("detected") or {}).items()}
-    return {**result, "review": {**result.get("review", {}), "options": json.loads(json.dumps(options, default=str)),
-                                 "detected": detected, "diff_limit": params["diff_limit"]}}
+    return {**result, "review": {**result.get("review", {}), "options": _fixed(params), "detected": detected,
+                                 "diff_limit": params["diff_limit"]}}
 
 
 def change_keys(changes: Iterable[Sequence[str]]) -> list[str]:

@@ -1,62 +1,74 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The settings of a change window: the plan to enforce, the guard, the probes and what to refuse."""
+"""What a change window demands of one host: the plan to enforce, the guard, the probes and what to refuse."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from functools import cached_property
+from collections.abc import Iterator, Mapping
+from functools import cache
 from typing import Any
 
-from ansible.module_utils.common.validation import check_type_list
-
+from ...module_utils.messages import first_names
 from ..common.report.traffic import Traffic
-from ..common.settings import as_switch
-from .enforce import EnforcedPlan
-from .probes import probe_steps
+from ..common.report.values import first_of
+from .enforce import PLAN_AGAIN, EnforcedPlan
+from .modules import NodeModules
+from .window_settings import WindowSettings
 
 _NO_NODE = ("nodenet_strict: this host is no Node of the cluster. If it is one, set node_name. Otherwise leave it out "
             "with nodenet_hosts or --limit")
+# Ansible starts a process for each task, and the first task of apply has all hosts.
+_read_plan = cache(EnforcedPlan)
 
 
 class Window:
-    """The value of ``fleet_window`` for one host. Each key is the name of a variable without ``nodenet_``."""
+    """The window of one host in the playbook apply."""
 
-    def __init__(self, settings: Mapping[str, Any], check_mode: bool) -> None:
-        """Raise ``ValueError`` for invalid settings, and for those that contradict each other."""
-        def is_on(key: str) -> bool:
-            return as_switch(f"nodenet_{key}", settings[key])
+    def __init__(self, settings: WindowSettings, modules: NodeModules | None = None) -> None:
+        """Raise ``ValueError`` for invalid settings, and for those that contradict each other.
 
-        self._settings, self._check_mode = settings, check_mode
-        self.is_strict, self.has_current_endpoints = is_on("strict"), is_on("current_endpoints")
+        ``modules``: those of the host. Only ``node_problem`` needs them, to name what differs from the plan.
+        """
+        self._modules = modules
+        self.settings, value = settings, settings.value
+        self.is_strict: bool = value("nodenet_strict")
+        self.has_current_endpoints: bool = value("nodenet_current_endpoints")
         #: Whether the node arms a guard. In check mode it only reports that it would.
-        self.has_guard = is_on("commit_confirm")
-        self.guard_timeout = settings["commit_confirm_timeout"]
-        self.refuse: list[str] = check_type_list(settings["refuse"] or [])
-        self.probes = list(probe_steps(settings["probes"] or []))
-        if settings["plan"] and self.has_current_endpoints and is_on("planned_input"):
+        self.has_guard: bool = value("nodenet_commit_confirm")
+        self.guard_timeout: int = value("nodenet_commit_confirm_timeout")
+        self.refuse: list[str] = value("nodenet_refuse")
+        #: The position in ``nodenet_probes`` and the kind of each check.
+        self.probes = [{"position": step["position"], "kind": step["kind"]} for step in value("nodenet_probes")]
+        #: The absolute path; empty if there is no such file.
+        self.probe_tasks: str = (value("nodenet_probe_tasks") or {}).get("path", "")
+        self.plan_name: str = value("nodenet_plan")
+        self.batches: list[int | str] = value("nodenet_serial")
+        if value("nodenet_planned_input") and self.compares_review:
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
                              "to false")
-        if self.is_strict and not check_mode:
-            self._check_protections()
 
-    @cached_property
+    @classmethod
+    def of_host(cls, host: str, modules: NodeModules | None = None) -> Window:
+        """Return the window that the first task of apply has resolved and checked."""
+        return cls(WindowSettings.of_host(host), modules)
+
+    @property
     def plan(self) -> EnforcedPlan | None:
         """The plan to enforce. Raises ``StateError``."""
-        name = self._settings["plan"]
-        return EnforcedPlan(self._settings["plan_file"], name, self.has_current_endpoints) if name else None
+        return _read_plan(self.plan_name, self.has_current_endpoints) if self.plan_name else None
 
     @property
     def compares_review(self) -> bool:
         """Whether the modules must separate the movement of endpoints from other changes."""
-        return bool(self._settings["plan"]) and self.has_current_endpoints
+        return bool(self.plan_name) and self.has_current_endpoints
 
     def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]]) -> str:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
         if self.is_strict and any(result.get("is_node") is False for result in results.values()):
             return _NO_NODE
-        return self.plan.node_problem(host, results) if self.plan else ""
+        assert self._modules
+        return self.plan.node_problem(host, results, self._modules) if self.plan else ""
 
     @property
     def compares_losses(self) -> bool:
@@ -67,13 +79,38 @@ class Window:
         """Return the losses of a host that a strict window refuses; empty if there are none."""
         return self.plan.loss_problem(host, results, traffic) if self.is_strict and self.plan else ""
 
-    def _check_protections(self) -> None:
-        missing = []
-        if not self._settings["plan"]:
-            missing.append("a reviewed plan: run the playbook plan, and pass its plan.json as nodenet_plan")
-        if not self.probes and not self._settings["probe_tasks"]:
-            missing.append("a probe: set nodenet_probes or nodenet_probe_tasks")
+    def missing_protections(self) -> Iterator[str]:
+        """Yield what a strict window lacks to change a node."""
+        if not self.plan_name:
+            yield "a reviewed plan: run metal.nodenet.plan, and pass its plan.json as nodenet_plan"
+        if not self.probes and not self.probe_tasks:
+            yield "a probe: set nodenet_probes or nodenet_probe_tasks"
         if not self.has_guard:
-            missing.append("a guard: remove nodenet_commit_confirm: false")
-        if missing:
-            raise ValueError(f"nodenet_strict: true needs {'; and '.join(missing)}")
+            yield "a guard: remove nodenet_commit_confirm: false"
+
+
+def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> dict[str, Window]:
+    """Return the window of each host. Raises ``ValueError`` or ``StateError`` if one must stop the whole run."""
+    windows: dict[str, Window] = {}
+    invalid: dict[str, list[str]] = {}
+    for host, settings in by_host.items():
+        try:
+            window = windows[host] = Window(settings)
+            if window.is_strict and not check_mode and (missing := list(window.missing_protections())):
+                raise ValueError(f"nodenet_strict: true needs {'; and '.join(missing)}")
+        except ValueError as error:
+            invalid.setdefault(str(error).rstrip("."), []).append(host)
+    if invalid:
+        raise ValueError(f"{_with_hosts(invalid)}. No node was changed")
+    weaker: dict[str, list[str]] = {}
+    for host, window in windows.items():
+        for text in window.plan.weaker_settings(host, window.settings, len(windows)) if window.plan else ():
+            weaker.setdefault(text, []).append(host)
+    if weaker:
+        raise ValueError(f"The window has less protection than the plan has shown. {_with_hosts(weaker)}. No node was "
+                         f"changed. Use the planned values, or {PLAN_AGAIN}")
+    return windows
+
+
+def _with_hosts(hosts_by_text: Mapping[str, list[str]]) -> str:
+    return first_of((f"{first_names(hosts)}: {text}" for text, hosts in hosts_by_text.items()), ". ")

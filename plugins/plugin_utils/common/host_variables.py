@@ -6,20 +6,29 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from weakref import WeakKeyDictionary
 
 from .settings import Variables
 
 #: The variables of the collection begin like this.
 PREFIXES = ("nodenet_", "kube_nat_", "calico_nat_", "node_", "prerequisites_", "persistence_", "follow_")
+#: Several checks of one task need the same hosts.
+_KNOWN: WeakKeyDictionary[Variables, dict[str, Variables]] = WeakKeyDictionary()
 
 
 def variables_by_host(variables: Variables) -> Iterator[tuple[str, Variables]]:
-    """Yield each host with its variables, including those that the play sets. This is slow for many hosts."""
+    """Yield each host with its variables, including those that the play sets. The first call is slow."""
+    if variables not in _KNOWN:
+        _KNOWN[variables] = _by_host(variables)
+    yield from _KNOWN[variables].items()
+
+
+def _by_host(variables: Variables) -> dict[str, Variables]:
     hostvars = variables.raw["hostvars"]
     own = hostvars.raw_get(variables.raw["inventory_hostname"])
     # Only our variables are compared, because that can decrypt a value.
     of_play = {name: value for name, value in variables.raw.items()
                if name not in own or (str(name).startswith(PREFIXES) and value is not own[name]
                                       and value != own[name])}
-    for host in variables.get("ansible_play_hosts_all"):
-        yield host, variables.of_values({**hostvars.raw_get(host), **of_play})
+    return {host: variables.of_values({**hostvars.raw_get(host), **of_play})
+            for host in variables.get("ansible_play_hosts_all")}

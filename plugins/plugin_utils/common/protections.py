@@ -1,42 +1,57 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The variables that protect a change window."""
+"""Decides whether one value of a variable protects a change window better than another."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Sequence
+from itertools import accumulate, chain, repeat
 from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import BOOLEANS_FALSE
+from ansible.utils.helpers import pct_to_int
 
+from .variable_table import VARIABLES, Pin
 
-def _is_on(value: Any) -> bool:
-    """Return True also for a template, whose result is unknown."""
-    return bool(value) and str(value).lower() not in BOOLEANS_FALSE
-
-
-#: Each variable with its default, and with a test of whether a value protects anything.
-_PROTECTIONS: dict[str, tuple[Any, Callable[[Any], bool]]] = {
-    "nodenet_strict": (False, _is_on), "nodenet_commit_confirm": (True, _is_on),
-    "nodenet_commit_confirm_timeout": (120, bool), "nodenet_serial": ([1, "20%", "100%"], bool),
-    "nodenet_max_service_loss_percent": (20, lambda percent: percent is not None),
-    "nodenet_overlaps": ("fail", lambda action: action not in ("warn", "ignore", None)),
-    **dict.fromkeys(("nodenet_plan", "nodenet_probes", "nodenet_probe_tasks", "nodenet_hosts", "nodenet_refuse",
-                     "nodenet_service_cidrs", "nodenet_node_networks", "node_refuse", "kube_nat_refuse",
-                     "calico_nat_refuse", "node_guard", "kube_nat_guard", "calico_nat_guard", "node_expect_plans",
-                     "kube_nat_expect_plan", "calico_nat_expect_plans"), (None, bool))}
-PROTECTING = frozenset(_PROTECTIONS)
+PROTECTING = frozenset(name for name, variable in VARIABLES.items() if variable.protects)
 
 
 def would_protect(name: str, value: Any, current: Any) -> bool:
-    """Return whether a value would add a protection to a run in which the variable is ``current``, or None."""
-    if name not in _PROTECTIONS:
+    """Return whether a value would add a protection to a run in which the variable is ``current``, or None.
+
+    Both can be templates, whose results are unknown.
+    """
+    if name not in PROTECTING or value is None:
         return False
-    default, protects = _PROTECTIONS[name]
-    current = default if current is None else current
-    if isinstance(default, bool):
-        return protects(value) and not protects(current)
-    if name == "nodenet_max_service_loss_percent" and isinstance(value, int) and isinstance(current, int):
-        return value < current
-    return protects(value) and value != current
+    current = VARIABLES[name].default if current is None else current
+    if VARIABLES[name].type == "bool":
+        return _is_on(value) and not _is_on(current)
+    if name == "nodenet_max_service_loss_percent":
+        return bool(value < current if isinstance(value, int) and isinstance(current, int) else value != current)
+    if name == "nodenet_overlaps" and value in ("warn", "ignore"):
+        return False
+    return bool(value) and value != current
+
+
+def protects_less(pin: Pin, planned: Any, current: Any, hosts: int) -> bool:
+    """Return whether a run on this number of hosts has less protection than its plan has shown."""
+    if pin is Pin.ON:
+        return bool(planned and not current)
+    if pin is Pin.OFF:
+        return bool(current and not planned)
+    if pin is Pin.LOWER:
+        return bool(current > planned)
+    if pin is Pin.SMALLER_BATCHES:
+        return any(now > then for now, then in zip(_changed_hosts(current, hosts), _changed_hosts(planned, hosts)))
+    return not {*planned} <= {*current}
+
+
+def _changed_hosts(sizes: Sequence[int | str], hosts: int) -> list[int]:
+    """Return how many hosts have changed after each batch. Ansible repeats the last size, and takes 0 for all."""
+    counts = [count if (count := pct_to_int(size, hosts)) > 0 else hosts for size in sizes] or [hosts]
+    return [min(total, hosts) for total in accumulate(chain(counts, repeat(counts[-1], hosts)))]
+
+
+def _is_on(value: Any) -> bool:
+    return bool(value) and str(value).lower() not in BOOLEANS_FALSE

@@ -19,19 +19,12 @@ from .files import COLLECTION
 from .host_variables import PREFIXES
 from .protections import PROTECTING
 from .settings import CALICO_MODULES, prefix_of, role_variables
+from .variable_table import PLAYBOOK_VARIABLES
 
 _ROLES = COLLECTION / "roles"
 #: Prefixes that only this collection uses. Other roles may use the remaining ones, so their names must be more similar.
 _OWN = ("nodenet_", "kube_nat_", "calico_nat_")
 _OWN_SIMILARITY, _SIMILARITY = 0.7, 0.82
-#: The variables that users set for the playbooks.
-PLAYBOOK_VARIABLES = frozenset(f"nodenet_{name}" for name in (
-    "access", "allow_empty", "archive", "cluster_api", "cluster_file", "cluster_objects", "commit_confirm",
-    "commit_confirm_timeout", "connect", "current_endpoints", "dir", "fail_on", "follow_floating_ips", "frontend",
-    "hosts", "ignore", "max_nodes", "max_service_loss_percent", "node_networks", "overlaps", "plan", "planned_input",
-    "probe_tasks", "probes", "recheck_delay", "refuse", "reports", "rollback_run", "saves", "select", "serial",
-    "service_cidrs", "slice", "strict", "via", "watch",
-    "pod_deadline", "pod_image", "pod_namespace", "node_timeout", "ci", "proposed", "proposed_deletions"))
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
 _INTERNAL = {"nodenet_probe", "nodenet_inventory_cluster", "nodenet_results_dir",
              "nodenet_results_only", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}

@@ -12,12 +12,8 @@ from .near_misses import refuse_near_misses_of_play
 from .selection.host_pattern import ignored_pattern
 from .settings import Variables
 from .unloaded_variables import check_unloaded
+from .variable_table import variables_of
 from .variable_values import check_playbook_values, check_window_values
-
-_OF_ALL_PLAYBOOKS = ("nodenet_hosts", "nodenet_slice", "nodenet_serial")
-#: The playbook follow has its own defaults for these variables.
-_OF_FOLLOW = ("nodenet_cluster_api", "node_state_dir", "nodenet_follow_floating_ips", "follow_kubeconfig",
-              "follow_context", "follow_state_dir", "follow_conntrack_timeouts", "follow_token", "follow_state")
 
 
 def check_variables(variables: Variables, task: Any, loader: Any, is_window: bool = False,
@@ -32,9 +28,9 @@ def check_variables(variables: Variables, task: Any, loader: Any, is_window: boo
     if is_window:
         check_window_values(variables)
     elif "fleet_api" in variables.raw:
-        check_playbook_values(variables, (*_OF_ALL_PLAYBOOKS, *_OF_FOLLOW))
+        check_playbook_values(variables, variables_of("follow"))
     else:
-        check_playbook_values(variables, only or _OF_ALL_PLAYBOOKS)
+        check_playbook_values(variables, only or variables_of("prepare", "remove", "ipvs_cleanup"))
     problem = ignored_pattern(variables, task)
     if problem:
         raise ValueError(f"{problem}. No node was changed")

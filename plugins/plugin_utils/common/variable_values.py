@@ -24,15 +24,13 @@ from .host_variables import variables_by_host
 from .references import References
 from .role_defaults import NODE_DEFAULTS, ROLE_DEFAULTS
 from .settings import CALICO_MODULES, NODE_VARIABLES, Variables, audited_modules, prefix_of, role_variables
-from .unknown_variables import PLAYBOOK_VARIABLES, is_public
+from .unknown_variables import is_public
+from .variable_table import PLAYBOOK_VARIABLES, VARIABLES, variables_of
 
-#: Only apply uses these variables. They may be undefined while the window is planned.
-_OF_WINDOW = {f"nodenet_{name}" for name in ("strict", "plan", "planned_input", "probes", "probe_tasks", "serial",
-                                             "commit_confirm", "commit_confirm_timeout")}
-_OF_OTHER_PLAYBOOKS = {f"nodenet_{name}" for name in (
-    "archive", "ci", "connect", "fail_on", "follow_floating_ips", "frontend", "ignore", "max_nodes", "pod_deadline",
-    "pod_image", "pod_namespace", "recheck_delay", "reports", "rollback_run", "saves", "via", "watch")}
-_PLAYBOOK_LISTS = {f"nodenet_{name}" for name in ("refuse", "probes", "fail_on", "service_cidrs", "node_networks")}
+#: The others may be undefined while a window is planned.
+_OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "collect", "merge_reports")
+#: The settings of the window are checked when they are resolved.
+_OF_APPLY = {name for name in variables_of("apply") if not VARIABLES[name].in_window}
 #: Conditions of tasks read these variables, and would take null for false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
 #: A variable that uses one of these has a value only after that module has run.
@@ -42,9 +40,8 @@ _Specs = dict[str, Mapping[str, Any]]
 
 
 def check_playbook_values(variables: Variables, only: Collection[str] | None = None) -> None:
-    """Check the variables of the playbooks on the host of the task; by default all but those of a window."""
-    names = only or PLAYBOOK_VARIABLES - {*_OF_WINDOW, "nodenet_rollback_run"}
-    _Check().values(variables, _playbook_specs(names))
+    """Check variables on the host of the task; by default those of the playbooks that change no node."""
+    _Check().values(variables, _playbook_specs(only or _OF_READING))
 
 
 def check_module_values(variables: Variables, modules: Iterable[str], is_node: bool) -> None:
@@ -60,7 +57,7 @@ def check_node_values(variables: Variables) -> None:
 
 def check_window_values(variables: Variables) -> None:
     """Check all variables that apply uses on all its hosts, so that no batch fails after another has been changed."""
-    check, specs = _Check(), _playbook_specs(PLAYBOOK_VARIABLES - _OF_OTHER_PLAYBOOKS)
+    check, specs = _Check(), _playbook_specs(_OF_APPLY)
     replaced: dict[str, Any] = {"node_cluster": None} if variables.get("fleet_source") else {}
     hosts_by_problem: dict[str, list[str]] = {}
     for host, of_host in variables_by_host(variables):
@@ -123,7 +120,7 @@ def _with_defaults(variables: Variables) -> Variables:
 
 
 def _playbook_specs(names: Iterable[str]) -> _Specs:
-    return {name: {"type": "list"} if name in _PLAYBOOK_LISTS else {} for name in names}
+    return {name: {"type": "list"} if name in VARIABLES and VARIABLES[name].type == "list" else {} for name in names}
 
 
 def _module_specs(variables: Variables, modules: Iterable[str], is_node: bool) -> _Specs:

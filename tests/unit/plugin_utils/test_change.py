@@ -68,7 +68,7 @@ def test_misspelled_variables_are_found():
 def test_the_variables_of_the_collection_are_known():
     files = [*TOP.glob("roles/*/*/*.yml"), *(TOP / "playbooks").rglob("*.yml")]
     words = {word for path in files for word in re.findall(r"\w+[a-z]\b", path.read_text())}
-    actions = {path.stem for path in TOP.glob("playbooks/action_plugins/*.py")}
+    actions = {path.stem for path in TOP.glob("playbooks/*_plugins/*.py")}
     assert dict(misspelled(words - actions)) == {}
     listed = re.findall(r"^playbook variable (\w+)", (TOP / "tests/upgrade/public_names.txt").read_text(), re.MULTILINE)
     # The playbook sets nodenet_probe for each probe.

@@ -41,19 +41,26 @@ def read_plan(path: str) -> dict[str, Any]:
     except (OSError, ValueError) as error:
         raise StateError(f"{path} is not a plan: {error}") from None
     if not isinstance(stored, dict) or PLAN.key not in stored:
-        raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json that plan.yml has written")
+        raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json of metal.nodenet.plan")
     plan = PLAN.read(stored, path)
     if "preview" in plan:
         raise StateError(f"{path} is a preview of manifests, which cannot be applied to nodes. Apply the manifests "
                          "with kubectl. If no kube-proxy runs, then make a plan without nodenet_proposed")
-    for key in ("snapshot", "hosts", "losses"):
+    for key in ("snapshot", "hosts", "losses", "pins"):
         if not isinstance(plan.get(key), dict):
             raise StateError(f"{path} is damaged: {key} is {short_repr(plan.get(key))}")
+    for part, groups in plan["pins"].items():
+        if not isinstance(groups, list) or not all(map(_is_group_of_pins, groups)):
+            raise StateError(f"{path} is damaged: pins.{part} is {short_repr(groups)}")
     review = plan.get("review")
     for key, kind in _REVIEW.items() if review is not None else ():
         if not isinstance(review, dict) or not isinstance(review.get(key), kind):
             raise StateError(f"{path} is damaged: review has no valid {key}")
     return plan
+
+
+def _is_group_of_pins(group: Any) -> bool:
+    return isinstance(group, dict) and isinstance(group.get("hosts"), list) and isinstance(group.get("pinned"), dict)
 
 
 def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:

@@ -8,127 +8,73 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
-from urllib.parse import urlsplit
-
-from ansible.errors import AnsibleError
-from ansible.module_utils.common.validation import check_type_list
-from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...common.report.host_ranges import compact_hosts
-from ...common.settings import Variables
-from ..probes import probe_steps
+from ...common.variable_table import VARIABLES
+from ..window_settings import WindowSettings
 
-#: Returns a variable of a host; None if it is not set. Raises ``AnsibleError``.
-Value = Callable[[str], Any]
-#: Returns the value of a setting, such as ``probes``.
-_Setting = Callable[[str], Any]
+#: Returns the value of a setting. Raises ``ValueError``.
+_Value = Callable[[str], Any]
 #: The most lines for one subject. Probes can differ for each host.
 _MAX_LINES = 12
+_REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
 
 
-def describe_window(window: Mapping[str, Any], hosts: Sequence[str],
-                    values_of: Callable[[str], Value]) -> dict[str, list[str]]:
-    """Return the option ``window`` of ``plan_report``: lines by subject.
-
-    ``window`` has the values ``inventory``, ``limit`` and ``hosts``. Its ``settings`` have the variable and the default
-    of everything that can differ between hosts, and ``refusals`` names the variables with refused effects.
-    """
+def describe_window(inventory: Sequence[str], pattern: Any, limit: str | None,
+                    by_host: Mapping[str, WindowSettings]) -> dict[str, list[str]]:
+    """Return the option ``window`` of ``plan_report``: lines by subject."""
     hosts_by_line: dict[str, dict[str, list[str]]] = {}
-    for host in hosts:
-        for subject, lines in _of_host(window, values_of(host)).items():
+    for host, settings in by_host.items():
+        for subject, lines in _of_host(settings).items():
             for line in dict.fromkeys(lines):
                 hosts_by_line.setdefault(subject, {}).setdefault(line, []).append(host)
-    return {"Inventory": [_short_path(str(source)) for source in window["inventory"]] or ["none"],
-            "Hosts": [str(window["hosts"])], "Limit": [str(window["limit"] or "none")],
-            **{subject: _with_hosts(lines, len(hosts)) for subject, lines in hosts_by_line.items()}}
+    return {"Inventory": [_short_path(str(source)) for source in inventory] or ["none"],
+            "Hosts": [str(pattern)], "Limit": [str(limit or "none")],
+            **{subject: _with_hosts(lines, len(by_host)) for subject, lines in hosts_by_line.items()}}
 
 
-def host_values(variables: Variables) -> Callable[[str], Value]:
-    """Return a function that gives a task the variables of any host, including those that the play sets for all."""
-    hostvars = variables.raw["hostvars"]
-    own = hostvars[variables.raw["inventory_hostname"]]
-
-    def values_of(host: str) -> Value:
-        values = hostvars[host]
-
-        def value(name: str) -> Any:
-            if name in variables.raw and name not in own:
-                return variables.get(name)
-            return values.get(name)
-
-        return value
-
-    return values_of
-
-
-def _of_host(window: Mapping[str, Any], value: Value) -> dict[str, list[str]]:
-    def setting(name: str) -> Any:
-        given = value(window["settings"][name]["variable"])
-        return window["settings"][name]["default"] if given is None else given
-
-    subjects: dict[str, Callable[[], Iterator[str]]] = {
-        "Strict": lambda: _strict(setting), "Batches": lambda: _batches(setting), "Guard": lambda: _guard(setting),
-        "Probes": lambda: _probes(setting, value), "Refused effects": lambda: _refusals(window["refusals"], value)}
+def _of_host(settings: WindowSettings) -> dict[str, list[str]]:
+    subjects = {"Strict": _strict, "Batches": _batches, "Guard": _guard, "Probes": _probes,
+                "Refused effects": _refusals}
     lines = {}
     for subject, describe in subjects.items():
         try:
-            lines[subject] = list(describe()) or ["none"]
-        except (AnsibleError, TypeError, ValueError):
+            lines[subject] = list(describe(settings.value)) or ["none"]
+        except ValueError:
             # The error could quote a secret. A value may also use a variable that only apply has.
             lines[subject] = ["unknown, because a variable is invalid or undefined in this run"]
     return lines
 
 
-def _strict(setting: _Setting) -> Iterator[str]:
-    if boolean(setting("strict")):
+def _strict(value: _Value) -> Iterator[str]:
+    if value("nodenet_strict"):
         yield ("yes. Apply demands a plan and a probe. It refuses hosts that are not Nodes, and losses that "
                "this plan does not show")
     else:
         yield "no"
 
 
-def _batches(setting: _Setting) -> Iterator[str]:
-    yield ", then ".join(map(str, check_type_list(setting("batches"))))
+def _batches(value: _Value) -> Iterator[str]:
+    yield ", then ".join(map(str, value("nodenet_serial"))) or "100%"
 
 
-def _guard(setting: _Setting) -> Iterator[str]:
-    if boolean(setting("guard")):
-        yield f"a node rolls back unless it is confirmed within {int(setting('guard_timeout'))} seconds"
+def _guard(value: _Value) -> Iterator[str]:
+    if value("nodenet_commit_confirm"):
+        yield f"a node rolls back unless it is confirmed within {value('nodenet_commit_confirm_timeout')} seconds"
     else:
         yield "none. A node keeps its new rules even if a probe fails"
 
 
-def _probes(setting: _Setting, value: Value) -> Iterator[str]:
-    probes = setting("probes")
-    for step in probe_steps(probes):
-        probe = probes[step["position"]]
-        own_names = {str(value(name)).lower() for name in ("inventory_hostname", "ansible_host")}
-        yield f"{probe['name']}: {_target(probe, step['kind'], own_names)}, from the {probe.get('from', 'node')}"
-    if setting("probe_tasks"):
-        yield f"the tasks in {_short_path(str(setting('probe_tasks')))}"
+def _probes(value: _Value) -> Iterator[str]:
+    yield from (step["text"] for step in value("nodenet_probes"))
+    if file := value("nodenet_probe_tasks"):
+        yield f"the tasks in {_short_path(file['name'])}"
 
 
-def _target(probe: Mapping[str, Any], kind: str, own_names: set[str]) -> str:
-    """Return what a probe tests. Credentials, paths and queries of URLs and all arguments can be secret."""
-    if kind == "command":
-        words = str(check_type_list(probe["command"])[0]).split() if probe["command"] else []
-        return f"the command {os.path.basename(words[0])}" if words and "=" not in words[0] else "a command"
-    if kind == "tcp":
-        protocol, host, port = "TCP", str(probe["tcp"]["host"]), probe["tcp"]["port"]
-    else:
-        url = urlsplit(str(probe["url"]))
-        # With an unescaped character in a password, a part of the credentials looks like the host.
-        if "@" in url.path + url.query + url.fragment or not url.hostname:
-            return "a URL"
-        protocol, host, port = url.scheme.upper(), url.hostname, url.port
-    name = "the node" if host.lower() in own_names else host
-    return f"{protocol} to {name} port {port}" if port else f"{protocol} to {name}"
-
-
-def _refusals(names: Sequence[str], value: Value) -> Iterator[str]:
-    for name in names:
+def _refusals(value: _Value) -> Iterator[str]:
+    for name in _REFUSALS:
         if effects := value(name):
-            yield f"{', '.join(map(str, check_type_list(effects)))} ({name})"
+            yield f"{', '.join(effects)} ({name})"
 
 
 def _with_hosts(hosts_by_line: Mapping[str, Sequence[str]], total: int) -> list[str]:

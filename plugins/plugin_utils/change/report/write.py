@@ -17,6 +17,8 @@ from ...common.report.output import print_report
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
 from ..objects import fixed_part
+from ..pins import stored_pins
+from ..window_settings import HAS_SETTINGS
 from .fleet import Fleet, read_fleet
 from .formats import (
     change_data,
@@ -71,7 +73,7 @@ def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any], fail_on: C
                 given_window: Mapping[str, Any], preview: PreviewReport | None) -> dict[str, str]:
     """Write the files of a plan, and return their paths as return values of the module."""
     about = about_report(snapshot)
-    more: dict[str, Any] = {}
+    more: dict[str, Any] = {"pins": stored_pins(list(fleet.hashes)) if snapshot.get(HAS_SETTINGS) else {}}
     window = {str(subject): list(map(str, lines if isinstance(lines, list) else [lines]))
               for subject, lines in given_window.items()}
     if fleet.reviews:
@@ -84,7 +86,7 @@ def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any], fail_on: C
     if preview:
         del about["snapshot"]
         # Without the hashes of the hosts, nothing can enforce this file.
-        more, cases = {"hosts": {}, "losses": {}, "preview": preview.data()}, preview.cases(cases)
+        more, cases = {"hosts": {}, "losses": {}, "pins": {}, "preview": preview.data()}, preview.cases(cases)
     json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
     PLAN.check_replaceable(json_path)
     paths = write_page(plan_page(fleet, about, window, preview), folder, "plan.html")

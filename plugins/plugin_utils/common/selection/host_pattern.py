@@ -54,6 +54,11 @@ def ignored_pattern(variables: Variables, task: Any) -> str:
     return ""
 
 
+def first_host(groups: Mapping[str, Sequence[str]], pattern: Any) -> str:
+    """Return the first host of a valid pattern, whatever the limit of the run is; empty if it matches none."""
+    return next((host.name for host in _inventory(groups).get_hosts(split_host_pattern(pattern))), "")
+
+
 def _inventory(groups: Mapping[str, Sequence[str]]) -> InventoryManager:
     inventory = InventoryManager(DataLoader(), parse=False)
     for group, hosts in groups.items():

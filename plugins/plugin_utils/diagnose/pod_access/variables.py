@@ -19,11 +19,11 @@ from ...common.access import ACCESS, POD, Value
 from ...common.arguments import documented_arguments
 from ...common.kubespray import kubespray_node_name
 from ...common.settings import Variables
+from ...common.variable_table import VARIABLES
 from .model import Settings, Target
 
-DEFAULT_IMAGE = "docker.io/library/python:3.13-slim"
-#: Pod Security allows privileged pods there in most clusters.
-DEFAULT_NAMESPACE = "kube-system"
+DEFAULT_IMAGE: str = VARIABLES["nodenet_pod_image"].default
+DEFAULT_NAMESPACE: str = VARIABLES["nodenet_pod_namespace"].default
 #: The default deadline in seconds, and what each host adds to it.
 _DEADLINE, _DEADLINE_PER_HOST = 900, 5
 _MAX_DEADLINE = 86400

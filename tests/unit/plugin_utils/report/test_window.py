@@ -5,19 +5,28 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 
-DEFAULTS = {"strict": False, "batches": 1, "guard": True, "guard_timeout": 120, "probes": [], "probe_tasks": ""}
-WINDOW = {"inventory": [], "hosts": "all", "limit": "", "refusals": [],
-          "settings": {name: {"variable": name, "default": default} for name, default in DEFAULTS.items()}}
+
+def probe_lines(probes_by_host: dict[str, list[Any]]) -> list[str]:
+    hosts = {host: {"inventory_hostname": host, "nodenet_probes": probes} for host, probes in probes_by_host.items()}
+    values = {**next(iter(hosts.values())), "hostvars": SimpleNamespace(raw_get=hosts.get), "groups": {"all": [*hosts]},
+              "ansible_play_hosts_all": [*hosts]}
+    settings = resolve_settings(Variables(values, Templar(None, values)), SimpleNamespace(hosts="all", vars={}))
+    return describe_window([], "all", "", settings)["Probes"]
 
 
 @pytest.mark.parametrize(("probe", "line"), [
     ({"url": "http://user:SECRET@shop.example/health?token=SECRET#SECRET"}, "p: HTTP to shop.example, from the node"),
     ({"url": "http://SECRET:12/34@shop.example/"}, "p: a URL, from the node"),
+    ({"url": "http://user:SECRET/"}, "p: a URL, from the node"),
     ({"url": "user:SECRET@shop.example"}, "p: a URL, from the node"),
     ({"command": "mysql -pSECRET"}, "p: the command mysql, from the node"),
     ({"command": ["TOKEN=SECRET", "true"]}, "p: a command, from the node"),
@@ -25,11 +34,9 @@ WINDOW = {"inventory": [], "hosts": "all", "limit": "", "refusals": [],
     ({"uri": "http://user:SECRET@shop.example/"}, "unknown, because a variable is invalid or undefined in this run"),
 ])
 def test_a_probe_is_shown_without_secrets(probe: dict[str, Any], line: str) -> None:
-    variables = {"probes": [{"name": "p", **probe}]}
-    assert describe_window(WINDOW, ["node1"], lambda _host: variables.get)["Probes"] == [line]
+    assert probe_lines({"node1": [{"name": "p", **probe}]}) == [line]
 
 
 def test_probes_that_differ_on_each_of_many_hosts_are_cut() -> None:
-    lines = describe_window(WINDOW, [f"node{number}" for number in range(100)],
-                            lambda host: {"probes": [{"name": host, "command": ["true"]}]}.get)["Probes"]
+    lines = probe_lines({f"node{number}": [{"name": f"p{number}", "command": ["true"]}] for number in range(100)})
     assert (len(lines), lines[-1]) == (13, "and 88 more")

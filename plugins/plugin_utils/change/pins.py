@@ -1,0 +1,145 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a plan pins for each host besides its changes, and the sentences for what differs later."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from ...module_utils.commands.arguments import ARGUMENTS
+from ...module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ..common.host_notes import HostNotes
+from ..common.protections import protects_less
+from ..common.settings import Options
+from ..common.variable_table import VARIABLES, Pin
+from .review import fixed_options
+from .window_settings import WindowSettings
+
+#: The kind of entries that each module has in an outlook, and what messages call one.
+_ENTRIES = {"floating_ip": (FLOATING_IPS, "floating IP"), "calico_masq": (POOLS, "pool"),
+            "service_loop_block": (BLOCKED_RANGES, "blocked range")}
+_LONGEST_VALUE = 60
+_DIGEST = "sha256 "
+_NOTED = HostNotes("pins")
+
+
+def note_pins(host: str, settings: WindowSettings, options: Mapping[str, Options],
+              results: Mapping[str, Mapping[str, Any]], outlook: Mapping[str, Any] | None) -> None:
+    """Keep the pins of a host for the report. ``options`` and ``results``: those of each module."""
+    after = (outlook or {}).get("after") or {}
+    _NOTED.add(host, json.dumps({
+        "variables": _pinned_variables(settings),
+        "options": {module: _pinned_options(module, given) for module, given in options.items()},
+        # An outlook has not read the rules of a module without changes.
+        "entries": {module: after[kind] for module, (kind, _title) in _ENTRIES.items()
+                    if kind in after and results.get(module, {}).get("plan_sha256")}}))
+
+
+def stored_pins(hosts: Sequence[str]) -> dict[str, list[dict[str, Any]]]:
+    """Return ``pins`` of plan.json. It has each part once for the hosts on which it is equal."""
+    noted = _NOTED.all()
+    groups: dict[str, dict[str, dict[str, Any]]] = {}
+    for host in filter(noted.__contains__, hosts):
+        for part, pinned in json.loads(noted[host]).items():
+            group = groups.setdefault(part, {}).setdefault(json.dumps(pinned), {"hosts": [], "pinned": pinned})
+            group["hosts"].append(host)
+    return {part: list(by_content.values()) for part, by_content in groups.items()}
+
+
+def pinned_part(pins: Mapping[str, Any], part: str, host: str) -> dict[str, Any] | None:
+    """Return one part of a host's pins; None if the plan has none, as those of older releases."""
+    return next((group["pinned"] for group in pins.get(part, ()) if host in group["hosts"]), None)
+
+
+def weaker_settings(planned: Mapping[str, Any], settings: WindowSettings, hosts: int) -> Iterator[str]:
+    """Yield each variable that protects a run on this number of hosts less than the plan has shown."""
+    current = _pinned_variables(settings)
+    for name, old in planned.items():
+        pin = VARIABLES[name].pin if name in VARIABLES else None
+        if name in settings.problems and old:
+            yield f"{name} was planned as {json.dumps(old)}, and is now undefined"
+        elif pin and name in current and protects_less(pin, old, current[name], hosts):
+            if pin is Pin.MORE_ENTRIES:
+                yield from (f"{name} no longer has \"{entry}\"" for entry in old if entry not in current[name])
+            else:
+                yield f"{name} was planned as {json.dumps(old)}, and is now {json.dumps(current[name])}"
+
+
+def _pinned_variables(settings: WindowSettings) -> dict[str, Any]:
+    """Return the settings that the report of a plan shows. One without a value is shown as unknown, and not pinned."""
+    pinned = {name: value for name, value in settings.values.items() if VARIABLES[name].pin}
+    if "nodenet_probes" in pinned:
+        pinned["nodenet_probes"] = [step["text"] for step in pinned["nodenet_probes"]]
+    if "nodenet_probe_tasks" in pinned:
+        # The path can differ between the machines that plan and apply.
+        file = pinned.pop("nodenet_probe_tasks")
+        names = [os.path.basename(file["path"])] if file else []
+        contents = [f"{name} with {_DIGEST}{file['sha256'][:12]}" for name in names if "sha256" in file]
+        pinned["nodenet_probe_tasks"] = names + contents
+    if not pinned.get("nodenet_commit_confirm"):
+        pinned.pop("nodenet_commit_confirm_timeout", None)
+    return pinned
+
+
+def changed_options(module: str, planned: Mapping[str, Any], options: Options) -> Iterator[str]:
+    """Yield each variable that gives a module another option than in the plan."""
+    current, spec = _pinned_options(module, options), ARGUMENTS[module]["argument_spec"]
+    for option in {**planned, **current}:
+        old, new = (values.get(option, spec.get(option, {}).get("default")) for values in (planned, current))
+        if old == new:
+            continue
+        name = options.variables.get(option, option)
+        if any(str(value).startswith(_DIGEST) for value in (old, new)):
+            yield f"{module}: {name} has changed since the plan"
+        else:
+            was, now = ("not set" if value is None else json.dumps(value) for value in (old, new))
+            yield f"{module}: {name} has changed since the plan, from {was} to {now}"
+
+
+def _pinned_options(module: str, options: Options) -> dict[str, Any]:
+    """Return the options that differ from their defaults. A long value becomes its checksum."""
+    spec = ARGUMENTS[module]["argument_spec"]
+    inline = {option: options.values[option] for option in ("services", "endpoint_slices") if option in options.values}
+    # What a node has stored can switch the option remember on.
+    return {option: _short(value) for option, value in {**fixed_options(module, options.values), **inline}.items()
+            if option != "remember" and value != spec[option].get("default")}
+
+
+def _short(value: Any) -> Any:
+    text = json.dumps(value, sort_keys=True, default=str)
+    return json.loads(text) if len(text) <= _LONGEST_VALUE else _DIGEST + hashlib.sha256(text.encode()).hexdigest()[:20]
+
+
+def changed_entries(module: str, planned: Mapping[str, str] | None, outlook: Mapping[str, Any]) -> Iterator[str]:
+    """Yield each floating IP, pool or blocked range that a module would leave in another state than planned.
+
+    ``planned``: None if the plan has left the entries as they are on the node.
+    """
+    kind, title = _ENTRIES.get(module, ("", ""))
+    if kind not in outlook.get("after", ()):
+        return
+    old: Mapping[str, str] = outlook["before"][kind] if planned is None else planned
+    new: Mapping[str, str] = outlook["after"][kind]
+    for entry in {**old, **new}:
+        if entry not in old:
+            yield f"{title} {entry} was not planned, and is now {_state(kind, new[entry])}"
+        elif entry not in new:
+            yield f"{title} {entry} was planned {_state(kind, old[entry])}, and is now missing"
+        elif old[entry] != new[entry]:
+            yield f"{title} {entry} was planned {_state(kind, old[entry])}, and is now {_state(kind, new[entry])}"
+
+
+def has_entries(module: str) -> bool:
+    """Return whether ``changed_entries`` can say anything about a module."""
+    return module in _ENTRIES
+
+
+def _state(kind: str, value: str) -> str:
+    if kind == POOLS:
+        return "with masquerading" if value else "without masquerading"
+    return f"for {value}" if kind == FLOATING_IPS else f"with {value}"

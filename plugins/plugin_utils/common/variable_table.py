@@ -1,0 +1,242 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Declares each variable of the playbooks once.
+
+The checks of names and values, the settings of a change window, what a plan pins, and the tables of
+``docs/playbooks.md`` follow from this table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import Enum, auto
+from typing import Any, NamedTuple
+
+
+class Pin(Enum):
+    """Which values ``apply`` accepts besides that of its plan. They protect the nodes at least as well."""
+
+    ON = auto()
+    OFF = auto()
+    LOWER = auto()
+    MORE_ENTRIES = auto()
+    SMALLER_BATCHES = auto()
+    #: ``apply`` accepts no value at all, with or without a plan.
+    UNSET = auto()
+
+
+class PlaybookVariable(NamedTuple):
+    """One variable. Null counts as not set."""
+
+    #: bool, int, str, path, paths, list or dict.
+    type: str
+    #: The playbooks that read it, with spaces between them.
+    playbooks: str
+    #: The description in the manual, by playbook.
+    rows: Mapping[str, str] = {}
+    default: Any = None
+    #: Describes a default that depends on the run.
+    computed_default: str = ""
+    #: Whether each host has its own value. Otherwise the value of the first host counts.
+    per_host: bool = False
+    #: Whether it protects a window. A misspelled name then stops the run, and so does a file that was not loaded.
+    protects: bool = False
+    #: Whether it is among the settings of a window, see ``change/window_settings.py``.
+    in_window: bool = False
+    #: A variable of ``apply`` has a pin, or the reason why a value that differs from the plan's is harmless.
+    pin: Pin | None = None
+    harmless: str = ""
+
+
+def _setting(kind: str, playbooks: str, rows: Mapping[str, str], **fields: Any) -> PlaybookVariable:
+    """Return a setting of a window."""
+    return PlaybookVariable(kind, playbooks, rows, in_window=True, **{"per_host": True, "protects": True, **fields})
+
+
+_AUDITS = "verify explain collect nftables_readiness"
+_READ_CLUSTER = f"plan apply {_AUDITS}"
+_ON_NODES = f"{_READ_CLUSTER} prepare rollback remove ipvs_cleanup follow"
+_GIVES_OBJECTS = "the plan pins the objects, whatever their source is"
+_CHECKS_OBJECTS = "it only checks the objects, which the plan pins"
+_SELECTS_HOSTS = "apply refuses each host that is not in the plan"
+_NETWORKS = "networks that must not overlap with each other or with IP pools"
+
+#: In the order of the manual.
+VARIABLES: dict[str, PlaybookVariable] = {
+    "nodenet_hosts": PlaybookVariable("str", f"{_ON_NODES} merge_reports", {
+        "plan": "hosts to plan", "merge_reports": "the hosts that must have a result", "follow": "hosts to change"},
+        "all", protects=True, harmless=_SELECTS_HOSTS),
+    "nodenet_slice": PlaybookVariable("bool", _ON_NODES, {
+        "plan": "this run is one slice of a job, so it may have none of these hosts"},
+        computed_default="true in a workflow of AWX, otherwise false", harmless=_SELECTS_HOSTS),
+
+    # The cluster.
+    "nodenet_cluster_file": PlaybookVariable("paths", _READ_CLUSTER, {
+        "plan": "path of a file on the controller with the cluster's objects (JSON or YAML, also with gzip), of a "
+                "directory with such files, or several paths with commas between them"}, harmless=_GIVES_OBJECTS),
+    "nodenet_cluster_api": PlaybookVariable("dict", f"{_READ_CLUSTER} follow", {
+        "plan": "read the objects from the Kubernetes API instead. Options such as kubeconfig and context"},
+        harmless=_GIVES_OBJECTS),
+    "nodenet_cluster_objects": PlaybookVariable("list", _READ_CLUSTER, {
+        "plan": "use this list of objects instead. Without these three variables, the source is that of the inventory "
+                "plugin metal.nodenet.cluster, or else node_cluster"}, harmless=_GIVES_OBJECTS),
+    "nodenet_select": PlaybookVariable("dict", _READ_CLUSTER, {
+        "plan": "use only some objects: a dictionary with a JMESPath expression for each kind"},
+        harmless=_GIVES_OBJECTS),
+    "nodenet_allow_empty": PlaybookVariable("bool", _READ_CLUSTER, {
+        "plan": "accept a cluster without services"}, False, harmless=_CHECKS_OBJECTS),
+    "nodenet_max_service_loss_percent": PlaybookVariable("int", _READ_CLUSTER, {
+        "plan": "fail if more than this percentage of the services has disappeared since the last plan or apply"},
+        20, protects=True, harmless=_CHECKS_OBJECTS),
+    "nodenet_service_cidrs": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
+                                              harmless=_CHECKS_OBJECTS),
+    "nodenet_node_networks": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
+                                              harmless=_CHECKS_OBJECTS),
+    "nodenet_overlaps": PlaybookVariable("str", _READ_CLUSTER, {
+        "plan": "what to do if they overlap: fail, warn or ignore"}, "fail", protects=True, harmless=_CHECKS_OBJECTS),
+
+    # The change window.
+    "nodenet_strict": _setting("bool", "apply", {
+        "apply": "demand a plan, a probe and a guard; refuse hosts that are not Nodes, losses that the plan did not "
+                 "show, and any misspelled variable"}, default=False, pin=Pin.ON),
+    "nodenet_plan": _setting("path", "apply", {
+        "apply": "path of a plan.json. If anything that it pins has changed, the run fails before it changes a node. "
+                 "Without it, apply writes whatever the cluster requires"}, harmless="it names the plan"),
+    "nodenet_current_endpoints": _setting("bool", "plan apply", {
+        "plan": "list endpoints that have moved in a line of their own, and make a plan that stays valid when more of "
+                "them move",
+        "apply": "read the endpoints again before each batch. They may differ from those of the plan, which must be "
+                 "made with this variable, too"}, default=False, protects=False, pin=Pin.OFF),
+    "nodenet_planned_input": _setting("bool", "apply", {
+        "apply": "apply the cluster file of the plan, even if the cluster has changed since"},
+        default=False, protects=False, harmless=_GIVES_OBJECTS),
+    "nodenet_proposed": PlaybookVariable("paths", "plan apply molecule_init", {
+        "plan": "make a preview: show what these manifests would change once they are applied. Files or directories "
+                "on the controller. See docs/preview.md",
+        "molecule_init": "with nodenet_ci: also write a CI file that previews these manifests on each pull request. "
+                         "That job also gets nodenet_proposed_deletions, nodenet_saves and nodenet_refuse. See "
+                         "docs/preview.md"}, pin=Pin.UNSET),
+    "nodenet_proposed_deletions": PlaybookVariable("paths", "plan apply molecule_init", {
+        "plan": "the same for manifests that would be deleted"}, pin=Pin.UNSET),
+    "nodenet_refuse": _setting("list", "plan apply molecule_init", {
+        "plan": "with losses, fail if the summary has a red line. A preview also fails on effects",
+        "apply": "effects on connections that this run must not have, such as [losses]. A node with such changes "
+                 "keeps its old rules. See docs/plans.md. It adds to node_refuse and kube_nat_refuse"},
+        pin=Pin.MORE_ENTRIES),
+    "nodenet_serial": _setting("list", "apply remove ipvs_cleanup", {
+        "apply": "sizes of the batches. In the inventory, the value of the first host counts"},
+        default=[1, "20%", "100%"], per_host=False, pin=Pin.SMALLER_BATCHES),
+    "nodenet_commit_confirm": _setting("bool", "apply", {
+        "apply": "use a guard. Without it, a node keeps its new rules even if a probe fails, and rollback.yml cannot "
+                 "undo the run"}, default=True, pin=Pin.ON),
+    "nodenet_commit_confirm_timeout": _setting("int", "apply", {
+        "apply": "seconds until an unconfirmed node rolls back"}, default=120, pin=Pin.LOWER),
+    "nodenet_node_timeout": PlaybookVariable("int", _ON_NODES, {
+        "plan": "in every playbook, the seconds after which a node that has not finished one command or file transfer "
+                "has failed. See docs/limits.md",
+        "apply": "as in plan.yml, but the default is at least twice nodenet_commit_confirm_timeout. Without this "
+                 "variable, a node that hangs fails in time for the others of its batch to be confirmed. If you set "
+                 "it, keep it well below the guard's timeout, or a node that hangs makes its whole batch roll back"},
+        computed_default="240, and 1 more for each 50 services; 1800 to install packages", per_host=True,
+        harmless="the guard rolls a node back, however long the controller waits"),
+    "nodenet_probes": _setting("list", "apply", {
+        "apply": "checks that must succeed before a node is confirmed. Each has a name, optionally from: controller "
+                 "(default node), and one of\ncommand: [argv]\ntcp: {host, port}\nurl, with status_code (200) and "
+                 "validate_certs (true)\nFailed probes are repeated: retries (3), delay (2 seconds)"},
+        pin=Pin.MORE_ENTRIES),
+    "nodenet_probe_tasks": _setting("path", "apply", {
+        "apply": "path of a file with tasks that must succeed, too"}, pin=Pin.MORE_ENTRIES),
+
+    # Audits and explanations.
+    "source": PlaybookVariable("str", "explain", {
+        "explain": "a pod as NAMESPACE/NAME, the name of a node, or an address"}),
+    "destination": PlaybookVariable("str", "explain", {
+        "explain": "a Service or a pod as NAMESPACE/NAME or NAMESPACE/NAME:PORT, with the name or number of a port. "
+                   "The prefix pod/ selects the pod if a Service has the same name. Or ADDRESS:PORT, with an IPv6 "
+                   "address in brackets. Or DNS-NAME:PORT, which the source resolves. A number can have a protocol, "
+                   "as in 53/udp"}),
+    "service": PlaybookVariable("str", "explain", {"explain": "another name for destination"}),
+    "nodenet_frontend": PlaybookVariable("str", "explain", {
+        "explain": "for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them"}),
+    "nodenet_via": PlaybookVariable("str", "explain", {
+        "explain": "the node whose node port is used, or at which packets from outside arrive"}),
+    "nodenet_connect": PlaybookVariable("bool", "verify explain", {
+        "verify": "whether pods also open real connections to a few other nodes, ask the cluster's DNS, and try "
+                  "full-sized packets. See docs/connections.md",
+        "explain": "whether to open real connections from the source, and to follow their packets"},
+        False, per_host=True),
+    "nodenet_watch": PlaybookVariable("int", "explain", {
+        "explain": "for a source outside the cluster: seconds for which the nodes watch for its packets"}),
+    "nodenet_max_nodes": PlaybookVariable("int", "explain", {
+        "explain": "how many nodes are read or watched at most"}, 10),
+    "nodenet_saves": PlaybookVariable("path", "plan verify explain molecule_init", {
+        "plan": "a preview reads the nodes from this archive of collect.yml, and not over SSH",
+        "verify": "an archive of collect.yml, a support bundle, or a directory with files such as "
+                  "node-1.iptables-save. The nodes are not accessed then. See docs/files.md",
+        "explain": "saved states of the nodes, as in verify.yml. No node is accessed"}),
+    "nodenet_access": PlaybookVariable("str", _READ_CLUSTER, {
+        "plan": "with none, a preview reads no node. It uses the objects and the variables alone",
+        "verify": "how to reach the nodes: inventory uses its connection, such as SSH. pod creates a privileged pod "
+                  "on each node, also with --check, and deletes it. See docs/without-ssh.md",
+        "explain": "pod reads each node on the path through a pod, as in verify.yml"},
+        "inventory", per_host=True, harmless="apply always uses the connection of the inventory"),
+    "nodenet_pod_image": PlaybookVariable("str", _AUDITS, {"verify": "the image of these pods"},
+                                          "docker.io/library/python:3.13-slim", per_host=True),
+    # Pod Security allows privileged pods in this namespace in most clusters.
+    "nodenet_pod_namespace": PlaybookVariable("str", _AUDITS, {"verify": "their namespace"}, "kube-system"),
+    "nodenet_pod_deadline": PlaybookVariable("int", _AUDITS, {"verify": "seconds after which the cluster deletes them"},
+                                             computed_default="900, and 5 more for each host"),
+    "nodenet_fail_on": PlaybookVariable("list", "plan verify collect merge_reports", {
+        "plan": "if this list has the entry changes, fail if a node would change. See docs/ci.md",
+        "verify": "the verdicts that fail the playbook. By default: broken, differs and failed"}),
+    "nodenet_ignore": PlaybookVariable("list", "verify collect merge_reports", {
+        "verify": "findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md"}),
+    "nodenet_recheck_delay": PlaybookVariable("int", "verify collect", {
+        "verify": "seconds that a node may need to apply a change of the cluster. With 0, nodes are compared with one "
+                  "state of the cluster. See docs/comparison.md"}, 10, per_host=True),
+
+    # Files, and the other playbooks.
+    "nodenet_dir": PlaybookVariable("path", f"{_READ_CLUSTER} merge_reports rollback demo", {
+        "plan": "directory on the controller for snapshots and plans"},
+        computed_default=".nodenet in the directory of the inventory", harmless="it only says where files are kept"),
+    "nodenet_archive": PlaybookVariable("path", "collect", {"collect": "the path of the archive"},
+                                        computed_default="collected.tar.gz in nodenet_dir"),
+    "nodenet_reports": PlaybookVariable("list", "merge_reports", {
+        "merge_reports": "paths of verify.json files to merge, too"}),
+    "nodenet_rollback_run": PlaybookVariable("str", "rollback", {
+        "rollback": "the run to undo: newest, the id of a run, or last_per_node"}, "newest"),
+    "nodenet_follow_floating_ips": PlaybookVariable("bool", "follow", {
+        "follow": "also grant the right to read Pods and WorkloadEndpoints"}, False),
+    "nodenet_ci": PlaybookVariable("str", "molecule_init", {
+        "molecule_init": "github or gitlab: also write requirements.yml and a CI file, which runs the scenario on each "
+                         "pull request and a plan after the merge. See docs/ci.md"}),
+
+    # Variables of the roles that protect a window, or that have a meaning of their own in a playbook.
+    **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
+                    _setting("list", "apply", {}, pin=Pin.MORE_ENTRIES)),
+    **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (
+        ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),
+        ("kube_nat_expect_plan", "str"), ("calico_nat_expect_plans", "dict"))},
+    "node_name": PlaybookVariable("str", "verify", {
+        "verify": "the name of a host in the cluster. If no Node has that name, the host's name or address in the "
+                  "inventory selects the Node"}, computed_default="its host name in lower case", per_host=True),
+    "node_calico_nat": PlaybookVariable("bool", "verify", {
+        "verify": "whether to compare Calico's rules. By default, they are compared if the cluster has Calico"},
+        per_host=True),
+    "follow_kubeconfig": PlaybookVariable("path", "follow", {
+        "follow": "kubeconfig that may create the account. With follow_context, it defaults to that of "
+                  "nodenet_cluster_api or of the inventory plugin metal.nodenet.cluster"}),
+    "follow_token": PlaybookVariable("str", "follow", {"follow": "install this token, and create no account"}),
+    "follow_conntrack_timeouts": PlaybookVariable("dict", "follow", {"follow": "default here: those of kube-proxy"}),
+    "follow_state": PlaybookVariable("str", "follow", {
+        "follow": "absent removes the service and its token from the nodes. The account stays"}),
+    **dict.fromkeys(("follow_context", "follow_state_dir", "node_state_dir"), PlaybookVariable("str", "follow")),
+}
+#: The variables that no role has.
+PLAYBOOK_VARIABLES = frozenset(name for name in VARIABLES if name.startswith("nodenet_"))
+
+
+def variables_of(*playbooks: str) -> frozenset[str]:
+    """Return the variables that any of these playbooks reads."""
+    return frozenset(name for name, variable in VARIABLES.items() if {*playbooks} & {*variable.playbooks.split()})
