@@ -23,7 +23,8 @@
 
     - name: Change the rules
       ansible.builtin.include_tasks:
-        file: "{{ 'change_node_with_tasks.yml' if fleet_decision.probe_tasks else 'change_node.yml' }}"
+        # ansible-core 2.18 also evaluates this without the variables of a host, to find the imported files.
+        file: "{{ 'change_node_with_tasks.yml' if fleet_decision.probe_tasks | default('') else 'change_node.yml' }}"
       when: fleet_decision.changes | length > 0
 
     - name: Enable or stop restoring after reboots and flushes

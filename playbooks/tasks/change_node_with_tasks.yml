@@ -11,7 +11,7 @@
 # If a task cannot reach the node, Ansible removes the node from the run, so that it is not confirmed.
 - name: Run the probe tasks of the user
   ansible.builtin.include_tasks:
-    file: "{{ fleet_decision.probe_tasks }}"
+    file: "{{ nodenet_probe_tasks | expanduser | realpath }}"
   when: not ansible_check_mode
 
 - name: Confirm the change
