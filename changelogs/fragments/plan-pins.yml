@@ -14,8 +14,8 @@ breaking_changes:
     Change windows - ``apply`` refuses a node on which a module was switched on or off after the plan, or on which
     other options drop a planned change. With a plan of an earlier release, only a switched module with changes counts.
   - >-
-    Change windows - Null means not set for all variables of a window. ``nodenet_serial`` then has its default, and no longer
-    puts all hosts into one batch. An empty text in that variable is an error.
+    Change windows - Null means not set for all variables of a window. ``nodenet_serial`` then has its default, and no
+    longer puts all hosts into one batch. An empty text in that variable is an error.
 bugfixes:
   - Change windows - The report of a plan shows the batches that ``apply`` uses, also if hosts have different values.
   - >-
