@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import random
 import re
+import sys
 from contextlib import ExitStack
 
 import pytest
@@ -128,6 +129,17 @@ def test_module_defaults_reach_modules_that_were_checked_ahead(window):
     defaults = {"metal.nodenet.calico_masq": {"nat_port_range": "40000:41000"}}
     run = site(window.fleet, "--check", "--diff", "--limit=node1", play={"module_defaults": defaults}).ok()
     assert "40000-41000" in run.stdout
+
+
+def test_an_unchanged_node_runs_all_modules_in_one_execution(window):
+    python, log = window.fleet.folder / "python", window.fleet.folder / "executions"
+    python.write_text(f'#!/bin/sh\necho call >>{log}\nexec {sys.executable} "$@"\n')
+    python.chmod(0o755)
+    set_window(window, ["node1"], ansible_python_interpreter=str(python), **REFUSES)
+    run = site(window.fleet, "--check", "--limit=node1", "--tags=kube_nat,calico_nat").ok()
+    assert summaries(run)[0][-1] == "1 node: 0 to change, 1 unchanged"
+    # The other one looks for last-applied configurations, because node_persistence is false.
+    assert log.read_text().count("call") == 2
 
 
 def set_inventory(fleet, inventory):
