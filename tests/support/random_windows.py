@@ -8,7 +8,19 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from support.builders import endpoint, endpoint_slice, service
-from support.window_network import CLIENT, DISTANT, FAR, NEIGHBOUR, NODES, PODS, SECOND, VERSIONS, Attempt, version_of
+from support.window_network import (
+    CLIENT,
+    DISTANT,
+    FAR,
+    FAR_UPPER,
+    NEIGHBOUR,
+    NODES,
+    PODS,
+    SECOND,
+    VERSIONS,
+    Attempt,
+    version_of,
+)
 
 POOLS = ["10.244.0.0/16", "10.245.0.0/16", "fd00:244::/32", "fd00:245::/32"]
 NODE_NETWORK_POOLS = ["192.0.0.0/16", "2001:db8:1::/48"]
@@ -38,6 +50,7 @@ def node_port(name):
 
 
 def attempts():
+    yield Attempt("neighbour", NEIGHBOUR[4], FAR_UPPER, 80)
     for version in VERSIONS:
         pods = [(pod, addresses[version]) for pod, (_node, addresses) in PODS.items()]
         nodes = [(name, addresses[version]) for name, addresses in NODES.items()]
@@ -49,8 +62,8 @@ def attempts():
         for name in SERVICES:
             for port in _PORTS:
                 yield from (Attempt(*client, cluster_ip(name, version), port, name) for client in pods + nodes)
-                yield from (Attempt(*outside, address, port, name) for address in balancer_ips(name)
-                            if version_of(address) == version)
+                yield from (Attempt("outside", client[version], address, port, name) for client in (CLIENT, DISTANT)
+                            for address in balancer_ips(name) if version_of(address) == version)
             yield from (Attempt(*outside, address, node_port(name), name) for _host, address in nodes)
 
 
@@ -165,7 +178,7 @@ class Inventory:
         if settings["type"] != "LoadBalancer":
             return service(name, **spec)
         if settings["restricted"]:
-            spec["loadBalancerSourceRanges"] = [f"{FAR[4]}/32", f"{FAR[6]}/128"]
+            spec["loadBalancerSourceRanges"] = [f"{DISTANT[4]}/32", f"{DISTANT[6]}/128"]
         ingress = [{"ip": address} for address in balancer_ips(name)]
         return {**service(name, **spec), "status": {"loadBalancer": {"ingress": ingress}}}
 

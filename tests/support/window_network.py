@@ -28,6 +28,8 @@ NEIGHBOUR = {4: "192.0.2.50", 6: "2001:db8:1::50"}
 #: Hosts beyond the router. The neighbour reaches the first through node1.
 FAR, CLIENT, DISTANT = ({4: f"{ipv4}.10", 6: f"2001:db8:{ipv6}::10"}
                         for ipv4, ipv6 in (("203.0.113", 9), ("198.18.0", 8), ("198.19.0", 7)))
+#: In the other half of the network of ``FAR``.
+FAR_UPPER = "203.0.113.200"
 #: The node and the addresses of each pod.
 PODS = {f"pod{number}-{pool}": (f"node{number}", {4: f"10.{pool}.{number}.10", 6: f"fd00:{pool}:{number}::10"})
         for number in (1, 2) for pool in (244, 245)}
@@ -111,7 +113,7 @@ class WindowNetwork:
         return client
 
     def _wire_router(self):
-        outside = [addresses[version] for addresses in (FAR, CLIENT, DISTANT) for version in VERSIONS]
+        outside = [FAR_UPPER, *FAR.values(), *CLIENT.values(), *DISTANT.values()]
         self._ip("router", "link add lan up type bridge",
                  f"link add wan up type veth peer name eth0 netns {self.hosts['outside'].name}",
                  *(f"addr add {address}/{_LENGTHS[version]} dev {link}" for version in VERSIONS
@@ -124,7 +126,8 @@ class WindowNetwork:
             self._connect(name, addresses, _ROUTER)
         for name, address in SECOND.items():
             self._ip(name, f"addr add {address}/24 dev eth0")
-        self._ip("neighbour", *(f"route add {FAR[version]} via {NODES['node1'][version]}" for version in VERSIONS))
+        self._ip("neighbour", *(f"route add {address} via {NODES['node1'][version_of(address)]}"
+                                for address in (FAR_UPPER, *FAR.values())))
 
     def _wire_pods(self):
         for pod, (name, addresses) in PODS.items():

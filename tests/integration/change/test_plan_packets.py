@@ -268,10 +268,14 @@ class Windows:
 
     def _plan_node(self, inventory, host):
         edited = self._edited(inventory, host)
-        results = {name: {**self._run(host, MODULES[name], options, check=True), "diff": []}
-                   for name, options in edited.items()}
-        changing = [name for name, result in results.items() if result["plan_sha256"]]
-        runs = [{"module": name, "options": edited[name]} for name in changing if changing != ["kube_nat_chains"]]
+        runs = [{"module": name, "options": options} for name, options in edited.items()]
+        if len(edited) > 1:
+            # A summary uses only the joint effects then, and those of each module would double the time of a round.
+            results = {name: {"changed": True} for name in edited}
+        else:
+            results = {name: self._run(host, MODULES[name], options, check=True) | {"diff": []}
+                       for name, options in edited.items()}
+            runs = [run for run in runs if run["module"] != "kube_nat_chains"]
         outlook = self._run(host, nodenet_module, {"nodenet_module": "outlook", "runs": runs}, check=True)
         return NodePlan(results or {"kube_nat_chains": {}}, outlook)
 
