@@ -239,8 +239,8 @@ traffic:
     - C(loss) is true if connections fail that could work before. C(unused) is true for the addresses and ports of a
       range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
       about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
-    - A change of a Service has the C(address) and C(port) of its frontend, and C(frontend) says whether that is
-      V(added), V(removed) or V(kept). A node port has no address.
+    - A change of a Service has the C(addresses) and C(port) of its frontend, and C(frontend) says whether that is
+      V(added), V(removed) or V(kept). A node port has no addresses.
     - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod) or
       V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the hosts in new
       pools that pods lose.
