@@ -108,7 +108,8 @@ def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     run = fleet.playbook("apply", **PLAN).ok()
     assert run.stdout.endswith("\n3 nodes: 3 changed\n")
-    assert len(run.text.splitlines()) <= 150, run.text
+    # The note about missing systemd units has paths of this test, whose length decides how often it is wrapped.
+    assert len(re.sub(r"\n {8}(?=\S)", " ", run.text).splitlines()) <= 150, run.text
 
 
 @pytest.mark.slow
@@ -119,4 +120,4 @@ def test_ansible_packs_one_module_to_find_that_a_node_is_unchanged(fleet: Fleet)
     run = fleet.playbook("apply", "--limit", "node1", "-vvv", **variables).ok()
     decision = run.stdout.partition("TASK [Determine the changes]")[2].partition("TASK [")[0]
     files = re.findall(r"Using module file (\S+)", decision)
-    assert (run.changed(), len(files), len(set(files))) == (False, 7, 1)
+    assert (run.changed(), len(files), len(set(files))) == (False, 3, 1)
