@@ -105,8 +105,9 @@ def _pinned_options(module: str, options: Options) -> dict[str, Any]:
     """Return the options that differ from their defaults. A long value becomes its checksum."""
     spec = ARGUMENTS[module]["argument_spec"]
     inline = {option: options.values[option] for option in ("services", "endpoint_slices") if option in options.values}
+    values: dict[str, Any] = {**fixed_options(module, options.values), **inline}
     # What a node has stored can switch the option remember on.
-    return {option: _short(value) for option, value in {**fixed_options(module, options.values), **inline}.items()
+    return {option: _short(value) for option, value in values.items()
             if option != "remember" and value != spec[option].get("default")}
 
 

@@ -143,8 +143,10 @@ def _relevant(rows: Sequence[HostChange]) -> Sequence[HostChange]:
 def _by_address(rows: Iterable[HostChange]) -> Iterator[HostChange]:
     """Divide rows with several addresses, so that each has one frontend."""
     for hosts, change in rows:
-        for addresses in [(address,) for address in change.addresses] or [()]:
-            yield HostChange(hosts, change._replace(addresses=addresses))
+        if not change.addresses:
+            yield HostChange(hosts, change)
+        for address in change.addresses:
+            yield HostChange(hosts, change._replace(addresses=(address,)))
 
 
 def _divided(rows: Iterable[HostChange],
