@@ -104,8 +104,8 @@ def changed_options(module: str, planned: Mapping[str, Any], options: Options) -
 def _pinned_options(module: str, options: Options) -> dict[str, Any]:
     """Return the options that differ from their defaults. A long value becomes its checksum."""
     spec = ARGUMENTS[module]["argument_spec"]
-    inline = {option: options.values[option] for option in ("services", "endpoint_slices") if option in options.values}
-    values: dict[str, Any] = {**fixed_options(module, options.values), **inline}
+    values = dict(fixed_options(module, options.values))
+    values.update({name: value for name, value in options.values.items() if name in ("services", "endpoint_slices")})
     # What a node has stored can switch the option remember on.
     return {option: _short(value) for option, value in values.items()
             if option != "remember" and value != spec[option].get("default")}
