@@ -1170,8 +1170,9 @@ releases:
           names both variables.
         - Roles - mistakes in the prefix of a variable, such as ``nodnet_strict``,
           are found, too.
-      release_summary: What works on a quiet node also works while other programs
-        change its rules.
+      release_summary: A preview shows what manifests would do to connections, and
+        a plan begins with a summary. Rules are written safely while other programs
+        change nftables. This release also has security fixes.
       security_fixes:
         - Input - messages no longer quote a line of a saved file or an excerpt of
           YAML, and hide values that look like keys or tokens.
@@ -1204,8 +1205,204 @@ releases:
     release_date: '2026-12-29'
   0.5.0:
     changes:
+      breaking_changes:
+        - Change windows - A confirmation that takes effect but cannot be recorded
+          completely succeeds with a warning, where it failed before. So does the
+          rollback of a confirmed run. Free space on the disk before the next run.
+        - Change windows - A strict window refuses each loss that its plan did not
+          show, also one in which connections are no longer translated or masqueraded.
+          It no longer refuses dropped or rejected connections that could not work
+          before. To refuse those, add ``dropped`` and ``rejected`` to ``nodenet_refuse``.
+          ``plan.json`` has the format 5.
+        - Change windows - If kube-proxy or Felix has started since a guard was armed,
+          the guard leaves the rules of that program as they are, and says so. This
+          also holds for the rollback of a failed ``apply``, for the agent's command
+          ``roll-back``, and for ``commit_guard`` with ``state=rolled_back`` and a
+          ``run_id``, which returns ``not_restored``. To restore the rules anyway
+          while the guard is armed, use the playbook ``rollback`` or ``undo_confirmed=true``.
+        - Change windows - Null means not set for all variables of a window. ``nodenet_serial``
+          then has its default, and no longer puts all hosts into one batch. An empty
+          text in that variable is an error.
+        - Change windows - The playbooks gather facts if a variable of the collection
+          uses them, so such a variable now has its value in ``plan``, ``apply`` and
+          audits. Review the first plan. With ``nodenet_saves``, or ``nodenet_access``
+          set to ``pod`` or ``none``, they cannot gather facts, and the variable is
+          an error unless Ansible has cached them.
+        - Change windows - ``apply`` refuses a node on which a module was switched
+          on or off after the plan, or on which other options drop a planned change.
+          With a plan of an earlier release, only a switched module with changes counts.
+        - Change windows - ``apply`` stops if its window has less protection than
+          the plan has shown. That is so if ``nodenet_strict`` or ``nodenet_commit_confirm``
+          was switched off, ``nodenet_commit_confirm_timeout`` is longer, ``nodenet_serial``
+          reaches a node earlier, a probe or a refused effect is missing, or the file
+          in ``nodenet_probe_tasks`` has changed. Give ``plan`` the same values. You
+          can still give more protection to ``apply`` alone. Plans of earlier releases
+          pin none of these variables.
+        - 'Change windows - ``plan`` and ``apply`` refuse null for ``node_prerequisites``,
+          ``node_persistence``, ``node_state`` and ``node_state_dir``, as the role
+          ``node`` does. ``node_remember: null`` now follows ``node_persistence``.'
+        - Change windows - a probe whose ``validate_certs`` is no boolean fails before
+          any write. Null means true.
+        - Input - a kubeconfig fails if ``insecure-skip-tls-verify`` or ``provideClusterInfo``
+          is no boolean, such as ``"false"``, ``"true"``, ``y`` or ``1``. Write ``true``
+          or ``false`` without quotes. ``n`` now means false. It also fails if ``certificate-authority``,
+          ``certificate-authority-data``, ``tls-server-name``, ``proxy-url`` or ``as``
+          is ``false``, ``0``, ``[]`` or ``{}``, which counted as not set.
+        - 'Input - with ``ca_cert`` in the option ``api`` or in the environment, the
+          server is verified although the kubeconfig has ``insecure-skip-tls-verify:
+          true``. Set ``validate_certs: false`` to keep the old behaviour.'
+        - Modules (kube_nat_chains) - a node that has taken an option from kube-proxy's
+          ConfigMap, or has had the default, now follows a later value in the ConfigMap.
+          The exception is an empty ``nodePortAddresses`` in iptables mode, which
+          gives a warning. To open all addresses, set ``nodeport_addresses`` to ``[]``.
+        - Modules (kube_nat_chains) - a run fails before it writes, also in check
+          mode, if the rules limit node ports, no source tells the networks, and the
+          node has lost the last such address of a family or the rules have none.
+          Set ``nodeport_addresses``, or add the ConfigMap ``kube-system/kube-proxy``
+          to the cluster. An audit and a preview only warn.
+        - Modules (kube_nat_chains) - a task that only sets another ``mode`` keeps
+          the options that the rules of the old mode show. To get the defaults, set
+          them. On a node that no run has written, this includes the single node port
+          address of nftables mode.
+        - Modules (kube_nat_chains) - if you remove an option from a task and the
+          cluster has no ConfigMap, the node returns to the value that it has detected
+          before, and only otherwise to the default. After a run of an older release
+          without ``remember``, the value of that run stays. Set the option once to
+          change it.
+        - Modules (kube_nat_chains) - without ``remember``, a node keeps its mode,
+          its detected options and its feature gates after a flush, until it reboots.
+          The source in ``detected`` is then ``earlier run``. ``state=absent`` forgets
+          them.
+        - Modules - A module with ``remember=true`` that cannot store its configuration
+          undoes its rules before it fails. Before, the new rules stayed.
+        - Modules - An empty text for a list, and null as an item of a list, are errors
+          in all modules and roles, and in ``nodenet_refuse``, ``nodenet_probes``,
+          ``nodenet_fail_on``, ``nodenet_service_cidrs`` and ``nodenet_node_networks``.
+          Use ``[]`` for none, or null. An empty text for ``*_cluster`` still means
+          not set.
+        - 'Modules - Null means that an option is not set. A task whose only input
+          is null, such as ``mappings: null``, ``cidrs: null`` or ``cluster: null``,
+          or is ``cluster: []`` or ``cluster: ""``, now fails instead of removing
+          all entries. To remove them, use ``mappings: []`` or ``cidrs: []``. Null
+          for an option with a default gives that default.'
+        - Modules - Removal and a switch to nftables mode keep the rules of other
+          programs in built-in chains that lead to ``KUBE-MARK-MASQ`` or ``KUBE-MARK-DROP``.
+          The chain is emptied, with a warning. Delete these rules to have it removed.
+        - 'Modules - ``floating_ip`` also reads the connection-tracking table when
+          it only adds floating IPs, and deletes untranslated UDP flows to them. ``conntrack_cleanup:
+          false`` switches that off.'
+        - 'Modules - if Felix has left its chains only in IPv4, and neither a pool
+          nor the task has an IPv6 address, the Calico modules detect ``families:
+          [ipv4]``. Set ``families: [ipv4, ipv6]`` to get the IPv6 chains anyway.
+          Those that an earlier release wrote stay. Remove them with ``state: absent``
+          and ``families: [ipv6]``.'
+        - 'Modules - the first run of ``calico_host_ips`` replaces sets of revision
+          6 with a swap, so it reports a change, and until then an audit warns. Run
+          it before you start Felix again. It leaves the sets of a running Felix.
+          Where a stopped Felix has left its chains in the same family, it needs ``takeover:
+          true``. The repair is not part of ``plan_sha256``, so earlier plans stay
+          valid.'
+        - Roles - A variable whose value uses an undefined variable now fails the
+          run before anything is written. The roles and playbooks used to ignore many
+          such variables, for example ``node_name``, ``kube_nat_nodeport_addresses``,
+          ``nodenet_hosts``, ``nodenet_strict`` and ``nodenet_cluster_file``. If only
+          some hosts have a value, write ``"{{ name | default(none) }}"``.
+        - 'Roles - ``kube_nat_allowed_external_ips: []`` now allows no external IP,
+          as in the module, and so does a list whose variables with a suffix are all
+          ``[]``. ``calico_nat_host_ips_addresses: []`` and ``kube_nat_node_addresses:
+          []`` now mean no addresses. For the old result, remove the variable or set
+          it to null.'
+      bugfixes:
+        - Change windows - A guard expires after its timeout, also if the node's clock
+          is set meanwhile.
+        - Change windows - A rollback no longer deletes or revives the jumps of other
+          programs to ``KUBE-MARK-MASQ`` or to Calico's shared chains. It also leaves
+          Felix's rules in ``cali-set-endpoint-mark``, and the chains of a kubelet
+          that has started since.
+        - Change windows - On a full or read-only disk, ``apply`` and ``rollback``
+          report the rules that the node has, and the node still heals after a flush.
+          ``rollback`` no longer undoes the run before one whose rollback was not
+          recorded.
+        - Change windows - The report of a plan shows the batches that ``apply`` uses,
+          also if hosts have different values.
+        - Change windows - The summary no longer invents losses of Services when a
+          pool is renumbered, or when a range is no longer blocked, and does not list
+          ``enabled`` of ``floating_ip`` unless somebody has set it.
+        - Change windows - The summary no longer misses the loss of one family if
+          both lose masquerading, a new pool that covers the network of the nodes,
+          an endpoint that pods reach without masquerading, and a floating IP whose
+          pod is on another node. With ``nodenet_current_endpoints``, it also shows
+          the losses of moved endpoints.
+        - Change windows - ``apply`` checks the probes, the guard and the demands
+          of ``nodenet_strict`` for all hosts before it changes the first one.
+        - Change windows - ``apply`` evaluates the variables of all hosts before it
+          changes the first one.
+        - General - if the installed collection has no ``MANIFEST.json``, reports
+          name its version as ``unknown``.
+        - Modules (kube_nat_chains) - a default, or an address that was read from
+          the rules, no longer overrules kube-proxy's ConfigMap in later runs. This
+          includes the values that older releases have stored.
+        - Modules (kube_nat_chains) - an option that no task sets no longer returns
+          to its default after a switch of the mode, a rollback, a flush or a renumbering,
+          or on a node without an address in the configured networks of one family.
+          That could open node ports on all addresses.
+        - Modules - Check mode compares all connections if one floating IP among many
+          changes, and its memory no longer grows with the square of the pools on
+          nftables.
+        - Modules - ``floating_ip`` deletes the UDP flows to a floating IP that began
+          before its rules existed. Their packets never reached the pod.
+        - Modules - each ipset is created in a revision that ipset 7.10 can read,
+          also by a rollback and by the node agent. With ipset 7.17, ``cali40this-host``
+          had revision 6 of ``hash:ip``, and Felix before 3.30.6 and 3.31.3 then panicked
+          at each start.
+        - Modules - the Calico modules write no IPv6 chains and sets on a node whose
+          Felix has IPv6 switched off in its environment, also after Felix has stopped,
+          and with ``remember`` after a reboot.
+        - Molecule - the scenario for users works if the installed collection has
+          only the directories ``meta``, ``plugins``, ``roles`` and ``playbooks``.
+          It needed files in ``molecule/shared``.
+        - Roles - Null is accepted for each list, and means that the variable is not
+          set. A null variable in a list of several variables gets a warning.
+        - Roles - the tags ``kube_nat`` and ``calico_nat`` selected no task, and ``--skip-tags``
+          with one of them skipped the removal of both roles' rules.
+      minor_changes:
+        - "Change windows - A line of the summary names the Service and what has changed,\
+          \ such as ``port 80 \u2192 8000``, and then what follows for clients. A\
+          \ page draws a flow only if it has few frontends and several receivers."
+        - Change windows - If ``apply`` refuses a plan, it names the object, variable,
+          floating IP, pool or blocked range that differs, with the planned and the
+          current value.
+        - Change windows - ``nodenet_refuse``, ``node_refuse`` and the modules' ``refuse``
+          accept ``losses``. It refuses exactly the changes that the summary shows
+          in red. With it, ``plan`` and previews fail after they have written their
+          reports. The generated CI job of the preview uses it. In a job that you
+          already have, replace ``dropped`` and ``rejected``.
+        - Diagnosis - nodes get the code of an audit as it is. Comments, types and
+          blanks are no longer removed from it.
+        - Roles - ``losses`` in ``node_refuse`` follows that summary. A real run checks
+          all hosts of the batch before it writes.
+        - Roles - a task that is ``changed`` without a diff says why.
+        - Roles - check mode, ``plan`` and ``apply`` check all modules of a node in
+          one execution.
+        - Roles - in check mode, ``node``, ``kube_nat`` and ``calico_nat`` end with
+          the summary of a plan, once for each batch. Its counts are statistics for
+          AWX. It replaces the comments about connections above the diffs, unless
+          ``kube_nat_chains`` is the only module.
       release_summary: Missing input changes nothing, and a rollback changes only
-        the collection's own rules.
+        the collection's own rules. The summary of a plan is red only if connections
+        break, and the roles print it in check mode.
+      security_fixes:
+        - Input - ``insecure-skip-tls-verify`` in a kubeconfig switches verification
+          off only if it is the boolean ``true``. Any text did that, also ``"false"``
+          and ``n``.
     fragments:
       - 0.5.0.yml
+      - felix-hand-back.yml
+      - losses.yml
+      - missing-input.yml
+      - plan-pins.yml
+      - role-review.yml
+      - rollback.yml
+      - unknown-options.yml
+      - upkeep.yml
     release_date: '2026-12-30'
