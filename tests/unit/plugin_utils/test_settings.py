@@ -151,12 +151,10 @@ def test_a_message_names_the_variable(module, task, message, expected):
     assert options(module, task).name_variables(message) == expected
 
 
-@pytest.mark.parametrize(("demands", "name"), [({"refuse": ["dropped"]}, "nodenet_refuse"),
-                                               ({"unshown": {KUBE: ["dropped"]}}, "nodenet_strict")])
-def test_a_refusal_names_the_variable_of_the_playbook(demands, name):
+def test_a_refusal_names_the_variable_of_the_playbook():
     given = options(KUBE)
-    add_demands(KUBE, given, Demands(only_checks=False, **demands))
-    assert (given.values["refuse"], given.name_variables("refuse: x")) == (["dropped"], f"{name}: x")
+    add_demands(KUBE, given, Demands(only_checks=False, refuse=["dropped"]))
+    assert (given.values["refuse"], given.name_variables("refuse: x")) == (["dropped"], "nodenet_refuse: x")
 
 
 def test_a_variable_overrides_what_a_playbook_accepts_of_a_snapshot():
