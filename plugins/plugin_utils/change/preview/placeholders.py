@@ -9,20 +9,22 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-_MARK = "(placeholder)"
+MARK = "(placeholder)"
 
 
 def mark_placeholders(traffic: dict[str, Any], placeholders: Collection[str]) -> None:
     """Add a word to each destination and endpoint with a placeholder in the field ``traffic`` of a module's result."""
     for change in traffic["changes"]:
         destination = change["destination"]
+        if own := [part for part in (*change.get("addresses", ()), str(change.get("port"))) if part in placeholders]:
+            change["placeholders"] = own
         if any(part in placeholders for part in _parts(destination)):
-            change["destination"] = f"{destination} {_MARK}"
+            change["destination"] = f"{destination} {MARK}"
             # A protocol can follow the destination.
-            change["text"] = re.sub(rf"{re.escape(destination)}(/\w+)?", rf"\g<0> {_MARK}", change["text"], count=1)
+            change["text"] = re.sub(rf"{re.escape(destination)}(/\w+)?", rf"\g<0> {MARK}", change["text"], count=1)
         for endpoint in {outcome["endpoint"] for outcome in change["after"]}:
             if any(part in placeholders for part in _parts(endpoint)[:2]):
-                change["text"] = re.sub(rf" {re.escape(endpoint)}(?= )", rf"\g<0> {_MARK}", change["text"])
+                change["text"] = re.sub(rf" {re.escape(endpoint)}(?= )", rf"\g<0> {MARK}", change["text"])
 
 
 def _parts(destination: str) -> list[str]:

@@ -21,6 +21,7 @@ from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change, Outcome
 from ...common.report.values import first_of
+from ..preview.placeholders import MARK
 from .lines import HostChange, SummaryLine, foreign_source_warning
 
 #: More subjects with the same change share a line, which then names no addresses and ports.
@@ -247,7 +248,12 @@ def _is_node_port(change: Change) -> bool:
 
 
 def _port(change: Change) -> str:
-    return f"{change.port}{'' if change.protocol == 'tcp' else f'/{change.protocol}'}"
+    protocol = "" if change.protocol == "tcp" else f"/{change.protocol}"
+    return f"{change.port}{protocol}{_mark(str(change.port), change)}"
+
+
+def _mark(value: str, change: Change) -> str:
+    return f" {MARK}" if value in change.placeholders else ""
 
 
 def _ports(rows: Iterable[HostChange], is_bare: bool = False) -> str:
@@ -260,7 +266,8 @@ def _ports(rows: Iterable[HostChange], is_bare: bool = False) -> str:
 
 
 def _addresses(rows: Iterable[HostChange], is_bare: bool = False) -> str:
-    addresses = join_first(sorted({row.change.addresses[0] for row in rows}), _MAX_FRONTENDS)
+    names = {address + _mark(address, row.change) for row in rows for address in row.change.addresses}
+    addresses = join_first(sorted(names), _MAX_FRONTENDS)
     return addresses if is_bare else f"address {addresses}"
 
 
@@ -271,5 +278,6 @@ def _with_verb(rows: Sequence[HostChange], verb: str) -> str:
     for _hosts, change in rows:
         address = "".join(f"[{address}]" if ":" in address else address for address in change.addresses)
         is_node_port = _is_node_port(change) and _port(change) in everywhere
-        names.add(f"node port {_port(change)}" if is_node_port else f"{address}:{_port(change)}")
+        mark = _mark("".join(change.addresses), change)
+        names.add(f"node port {_port(change)}" if is_node_port else f"{address}:{_port(change)}{mark}")
     return f"{join_first(sorted(names), _MAX_FRONTENDS)} {'is' if len(names) == 1 else 'are'} {verb}"

@@ -73,6 +73,8 @@ class Change(NamedTuple):
     addresses: tuple[str, ...] = ()
     port: int = 0
     frontend: str = ""
+    #: In a preview: those of the addresses and the port that the API server has yet to allocate.
+    placeholders: tuple[str, ...] = ()
     #: A ``Failure`` if connections fail after the change, and the kinds of their clients.
     failure: str = ""
     failing_clients: tuple[str, ...] = ()
@@ -166,7 +168,8 @@ def _read_change(change: Mapping[str, Any]) -> Change:
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
                   foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
                   failing_clients=tuple(change.get("failing_clients", ())),
-                  addresses=tuple(change.get("addresses", ())), **texts)
+                  addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
+                  **texts)
 
 
 def _read_outcome(entry: Mapping[str, Any]) -> Outcome:
