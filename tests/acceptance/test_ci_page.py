@@ -79,7 +79,7 @@ def test_the_job_preview_fails_a_manifest_without_access(new_repository, tmp_pat
         "cluster.json": json.dumps(export), "manifests/web.yml": {**export["items"][2], "endpoints": []}})
     job = Job(repository, "github", "preview")
     job.run(succeeds=False)
-    assert re.search("Refused:.* manifests/web.yml: .* has the effect rejected", job.summary.read_text())
+    assert re.search("Refused:.* manifests/web.yml: .* no endpoints are left", job.summary.read_text())
     assert [path.name for path in job.artifacts()] == ["plan.html", "plan.json", "plan.md", "plan.xml"]
 
 
