@@ -41,7 +41,7 @@ class ActionModule(Step):
             return self._judge_all(judges_losses)
         try:
             modules = NodeModules(self, self.variables, cluster)
-            plan, failure = check_node(self.host, modules, Window.of_host(self.host, modules), judges_losses)
+            plan, failure = check_node(self.host, modules, Window.of_host(self.host), judges_losses)
             if judges_losses and not failure:
                 plan.record(_RESULTS, self.host, modules.refuses_losses)
         except INPUT_ERRORS as error:

@@ -28,7 +28,7 @@ class ActionModule(Step):
     def step(self, **arguments: Any) -> dict[str, Any]:
         """Return ``changes``, the modules that must write, the probes, and ``python`` if Ansible needs a newer one."""
         modules = NodeModules(self, self.variables, arguments["cluster"])
-        window = Window.of_host(self.host, modules)
+        window = Window.of_host(self.host)
         (results, _outlook), failure = check_node(self.host, modules, window)
         changes = [name for name, result in results.items() if result.get("changed")]
         # The rules may be right only until the guard of another run expires. Arming finds that guard, too.

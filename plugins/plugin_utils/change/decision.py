@@ -45,7 +45,7 @@ def check_node(host: str, modules: NodeModules, window: Window,
         if result.get("failed"):
             return plan, failure_of(name, result)
         plan.results[name] = result
-    if problem := window.node_problem(host, plan.results):
+    if problem := window.node_problem(host, plan.results, modules):
         return plan, _refused(problem)
     has_changes = any(result.get("plan_sha256") for result in plan.results.values())
     judges_losses = has_changes and (window.compares_losses or modules.refuses_losses)

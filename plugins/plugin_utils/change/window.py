@@ -25,12 +25,8 @@ _read_plan = cache(EnforcedPlan)
 class Window:
     """The window of one host in the playbook apply."""
 
-    def __init__(self, settings: WindowSettings, modules: NodeModules | None = None) -> None:
-        """Raise ``ValueError`` for invalid settings, and for those that contradict each other.
-
-        ``modules``: those of the host. Only ``node_problem`` needs them, to name what differs from the plan.
-        """
-        self._modules = modules
+    def __init__(self, settings: WindowSettings) -> None:
+        """Raise ``ValueError`` for invalid settings, and for those that contradict each other."""
         self.settings, value = settings, settings.value
         self.is_strict: bool = value("nodenet_strict")
         self.has_current_endpoints: bool = value("nodenet_current_endpoints")
@@ -49,9 +45,9 @@ class Window:
                              "to false")
 
     @classmethod
-    def of_host(cls, host: str, modules: NodeModules | None = None) -> Window:
+    def of_host(cls, host: str) -> Window:
         """Return the window that the first task of apply has resolved and checked."""
-        return cls(WindowSettings.of_host(host), modules)
+        return cls(WindowSettings.of_host(host))
 
     @property
     def plan(self) -> EnforcedPlan | None:
@@ -63,12 +59,11 @@ class Window:
         """Whether the modules must separate the movement of endpoints from other changes."""
         return bool(self.plan_name) and self.has_current_endpoints
 
-    def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]]) -> str:
+    def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], modules: NodeModules) -> str:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
         if self.is_strict and any(result.get("is_node") is False for result in results.values()):
             return _NO_NODE
-        assert self._modules
-        return self.plan.node_problem(host, results, self._modules) if self.plan else ""
+        return self.plan.node_problem(host, results, modules) if self.plan else ""
 
     @property
     def compares_losses(self) -> bool:
