@@ -83,7 +83,7 @@ class LossJudge:
                              for shares, pools in ((change.before, self._old), (change.after, self._new)))
             if after:
                 lost = _grown(before, after)
-                failure = lost or next(iter(after))[0]
+                failure = lost or max(after, key=after.__getitem__)[0]
                 endpoints = subtract(union(outcome.address for outcome in change.after), self._inside_endpoints)
                 hosts = endpoints if failure == Failure.UNMASQUERADED and endpoints else addresses
                 yield Part(sources, hosts, failure, lost is not None)
