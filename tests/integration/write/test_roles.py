@@ -339,8 +339,15 @@ def test_variables_have_the_types_defaults_and_choices_of_the_module_options(rol
         if name in INTERNAL or (role, name) in WITHOUT_VARIABLE:
             continue
         assert variable is not None, name
-        assert {key: variable.get(key) for key in ("default", "choices", "type")} == {
-            "default": option.get("default"), "choices": option.get("choices"), "type": option.get("type", "str")}, name
+        expected = {"default": option.get("default"), "choices": option.get("choices"),
+                    "type": option.get("type", "str")}
+        # Ansible would refuse null for a variable with an empty default, and for a list with choices.
+        if expected["default"] in ([], {}):
+            expected["default"] = None
+        if expected["type"] == "list" and (choices := expected["choices"]):
+            assert f"Each item is one of {', '.join(f'V({choice})' for choice in choices)}." in variable["description"]
+            expected["choices"] = None
+        assert {key: variable.get(key) for key in expected} == expected, name
 
 
 def _documented(module: str) -> dict[str, Any]:
