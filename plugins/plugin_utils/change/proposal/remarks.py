@@ -1,0 +1,37 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a proposal knows about traffic that the comparison of the rules cannot show."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ....module_utils.text_enum import TextEnum
+from .objects import ObjectKey
+
+
+class RemarkLevel(TextEnum):
+    """How a remark counts in the summary of a preview."""
+
+    #: Connections fail that could work before. The line is red, and ``refuse: [losses]`` fails on it.
+    LOSS = "loss"
+    #: The effect is known, and needs attention. Nothing fails on it.
+    WARNING = "warning"
+    #: The change can affect traffic, and its effect is not computed. ``refuse: [unknown]`` fails on it.
+    UNKNOWN = "unknown"
+
+
+class Remark(NamedTuple):
+    """One statement for the summary. Alone, its line is ``<title of the object>: <text>``, with the warning below it."""
+
+    level: RemarkLevel
+    #: What changes, without the object's name, such as ``spec.addresses changes``.
+    text: str
+    #: What follows from it, such as ``Helm 3 removes the port 53/UDP``. It must be clear without ``text``.
+    warning: str
+    key: ObjectKey
+    file: str
+    #: ``namespace/name`` of the Services that it is about. If each of them has a line, the warning joins these lines,
+    #: and the remark gets none. A loss or a warning joins red lines if there are any, and a loss joins no others.
+    services: tuple[str, ...] = ()
