@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
@@ -34,21 +34,46 @@ class Manifest(NamedTuple):
     key: ObjectKey
     file: str
     body: ApiObject
+    #: The same object in the base; None if there is no base, or if it lacks the object.
+    base: ApiObject | None = None
 
     def error(self, rejection: RejectedField, notes: Sequence[str] = ()) -> ClusterFileError:
         """Return the error that names file, object and field, for the caller to raise."""
         return ClusterFileError(". ".join([f"{self.file}: {self.key.title}: {rejection}", *notes]))
 
 
+class Edit(NamedTuple):
+    """A new, changed or deleted object of any kind. One that is not evaluated is unchecked, and can have secrets."""
+
+    key: ObjectKey
+    api_version: str
+    file: str
+    #: If it is evaluated, the cluster's object. If not, the manifest in the base, or the one that names the deletion.
+    #: None if there is no such thing.
+    old: ApiObject | None
+    #: If it is evaluated, the object that would be stored. If not, the manifest. None if the object is deleted.
+    new: ApiObject | None
+    is_evaluated: bool = False
+
+    @property
+    def group(self) -> str:
+        """The API group; empty for the core group."""
+        return self.api_version.rpartition("/")[0]
+
+
 @dataclass(frozen=True)
 class Manifests:
-    """The content of the files of a proposal. Of the objects that are not evaluated, it has only the names."""
+    """The content of the files of a proposal."""
 
     applied: tuple[Manifest, ...]
     deleted: tuple[Manifest, ...]
-    #: Such as ``Deployment default/web (file)``.
-    not_evaluated: tuple[str, ...]
+    #: The objects that are not merged into those of the cluster.
+    others: tuple[Edit, ...] = field(repr=False)
     notes: tuple[str, ...]
+    #: The objects of any kind that are equal in the base and the head. They are unchecked, and can have secrets.
+    unchanged: tuple[Manifest, ...] = field(default=(), repr=False)
+    #: Whether a base was given. If not, each manifest is here, also one that changes nothing.
+    has_base: bool = False
 
     @property
     def kinds(self) -> frozenset[str]:
@@ -58,7 +83,7 @@ class Manifests:
     @property
     def needs_pods(self) -> bool:
         """Whether the result can depend on Pods. A Service can keep a selector that its manifest lacks."""
-        return "Pod" in self.kinds or any(
+        return not self.kinds.isdisjoint(("Pod", "IPPool")) or any(
             manifest.key.kind == "Service" and spec_of(manifest.body).get("type") != "ExternalName"
             for manifest in self.applied)
 
@@ -71,7 +96,7 @@ def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: st
     if not SHORT_NAME.accepts(namespace):
         raise ClusterFileError(f"The namespace {short_repr(namespace)} is not {SHORT_NAME.description}")
     notes: list[str] = []
-    not_evaluated = []
+    others = []
     manifests: dict[bool, list[Manifest]] = {False: [], True: []}
     for is_deleted, paths in ((False, applied), (True, deleted)):
         for file, item in (pair for path in dict.fromkeys(paths) for pair in read_objects(path, notes)):
@@ -80,10 +105,11 @@ def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: st
                 if _is_evaluated(manifest, is_deleted):
                     manifests[is_deleted].append(_checked(manifest, is_deleted))
                 else:
-                    not_evaluated.append(f"{manifest.key.title} ({file})")
+                    others.append(Edit(manifest.key, item["apiVersion"], file,
+                                       *((item, None) if is_deleted else (None, item))))
             except RejectedField as rejection:
                 raise manifest.error(rejection) from None
-    return Manifests(tuple(manifests[False]), tuple(manifests[True]), tuple(not_evaluated), tuple(notes))
+    return Manifests(tuple(manifests[False]), tuple(manifests[True]), tuple(others), tuple(notes))
 
 
 def evaluated_part(kind: str, item: ApiObject) -> ApiObject:
@@ -142,8 +168,8 @@ def _checked(manifest: Manifest, is_deleted: bool) -> Manifest:
     if key_of(body) is None:
         raise RejectedField("metadata.name", "is missing")
     if is_deleted:
-        return manifest._replace(body={})
-    metadata = {field: value for field, value in body["metadata"].items() if field != "namespace"}
+        return manifest._replace(body={"apiVersion": body["apiVersion"]})
+    metadata = {name: value for name, value in body["metadata"].items() if name != "namespace"}
     if key.namespace:
         metadata["namespace"] = key.namespace
     return manifest._replace(body=evaluated_part(key.kind, {**body, "metadata": metadata}))

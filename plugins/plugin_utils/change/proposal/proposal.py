@@ -17,19 +17,17 @@ from .allocation import Allocator
 from .apply import claimed_values, requested_object
 from .endpoints import MANAGED_BY, SLICE_CONTROLLER
 from .hints import ZONE_LABEL
-from .manifests import Manifest, Manifests, read_manifests
+from .manifests import Edit, Manifest, Manifests, read_manifests
 from .new_pods import with_addresses
 from .objects import NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, annotations_of, is_calico_kind, labels_of
 from .other_kinds import stored_object
 from .previous import LAST_APPLIED
+from .remarks import Remark
 from .services import stored_service
 from .slice_controller import SliceController
 from .store import ObjectStore, service_of
 
 __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
-
-_OTHER_KINDS = ("Objects that are not evaluated can change traffic, too: a Deployment starts and stops the pods behind "
-                "a Service, and a network policy can drop connections")
 
 
 class ChangeAction(str, Enum):
@@ -65,6 +63,7 @@ class Proposal(NamedTuple):
     #: Such as ``Deployment default/web (file)``.
     not_evaluated: list[str]
     notes: list[str]
+    remarks: list[Remark]
 
 
 def propose(items: list[Any], manifests: Manifests) -> Proposal:
@@ -83,7 +82,9 @@ class _Proposer:
         self._items, self._manifests = items, manifests
         self._store = ObjectStore(items)
         self._kinds_read = kinds_read(items)
-        self._notes, self._not_evaluated = list(manifests.notes), list(manifests.not_evaluated)
+        self._notes = list(manifests.notes)
+        self._edits = list(manifests.others)
+        self._remarks: list[Remark] = []
         self._controller = SliceController(self._store, "Pod" in self._kinds_read, self._notes)
         self._pod_placeholders: dict[str, str] = {}
         self._changes: list[ProposedChange] = []
@@ -103,16 +104,15 @@ class _Proposer:
                 # The rejected field can come from the merge, and not from the manifest.
                 raise manifest.error(rejection, self._notes[earlier_notes:]) from None
         self._update_slices()
-        if self._not_evaluated:
-            self._notes.append(_OTHER_KINDS)
         after = self._store.with_replacements(self._store.replaced)
         # A kind whose last object is deleted is empty, not unknown.
         after += markers(kind for kind in {key.kind for key in self._store.replaced}
                          if self._store.original(kind) and not self._store.current(kind))
         placeholders = self._allocator.placeholders if "Service" in self._manifests.kinds else {}
-        return Proposal(self._store.with_replacements(self._controller.baseline), after, self._changes,
-                        {**placeholders, **self._pod_placeholders}, self._not_evaluated,
-                        list(dict.fromkeys(self._notes)))
+        before = self._store.with_replacements(self._controller.baseline)
+        not_evaluated = [f"{edit.key.title} ({edit.file})" for edit in self._edits if not edit.is_evaluated]
+        return Proposal(before, after, self._changes, {**placeholders, **self._pod_placeholders}, not_evaluated,
+                        list(dict.fromkeys(self._notes)), list(dict.fromkeys(self._remarks)))
 
     @cached_property
     def _allocator(self) -> Allocator:
@@ -145,6 +145,7 @@ class _Proposer:
                 self._controller.remove_slices(deleted, item)
             self._store.replaced[deleted] = None
             self._deleted.add(deleted)
+        self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, None, is_evaluated=True))
         services = [inner for inner in keys if inner.kind == "Service"] or self._services_of(key, live, None)
         self._record(manifest, ChangeAction.DELETED, services)
 
@@ -156,7 +157,7 @@ class _Proposer:
         else:
             stored = stored_object(manifest, requested, live, self._notes)
         if live is None and not self._can_create(manifest):
-            self._not_evaluated.append(f"{key.title} ({manifest.file})")
+            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, manifest.base, manifest.body))
             return
         if live is None and key.kind == "Pod":
             stored = with_addresses(key, stored, self._store, self._pod_placeholders, self._notes)
@@ -170,6 +171,7 @@ class _Proposer:
         if live and _content(live) == _content(stored):
             self._record(manifest, ChangeAction.UNCHANGED, [])
         else:
+            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, stored, is_evaluated=True))
             self._record(manifest, ChangeAction.CHANGED if live else ChangeAction.CREATED,
                          self._services_of(key, live, stored))
 
