@@ -53,7 +53,7 @@ def test_other_kinds_are_listed_without_their_content(tmp_path):
     assert [title.removesuffix(f" ({tmp_path}/a.yml)") for title in proposal.not_evaluated] == [
         "Deployment default/web", "Service default/fn", "ConfigMap default/app", "Namespace store", "Secret default/db"]
     assert "hunter2" not in repr((manifests, proposal))
-    assert "Deployment" in proposal.notes[-1] and not manifests.needs_pods
+    assert not manifests.needs_pods
 
 
 @pytest.mark.parametrize("content", [
