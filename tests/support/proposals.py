@@ -55,6 +55,13 @@ def proposed(folder, items, *applied, deleted=()):
     return proposal
 
 
+def compared(folder, items, base, head, **options):
+    """Return the proposal for the change from one list of manifests to another."""
+    for name, documents in (("base.yml", base), ("head.yml", head)):
+        (folder / name).write_text(yaml.safe_dump_all(documents))
+    return propose(items, read_manifests([str(folder / "head.yml")], [], base=[str(folder / "base.yml")], **options))
+
+
 def named(items, name="shop", kind="Service"):
     """Return the one object with this kind and name."""
     (item,) = [item for item in items if (item["kind"], item["metadata"]["name"]) == (kind, name)]

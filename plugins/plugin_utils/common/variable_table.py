@@ -115,10 +115,19 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "plan": "make a preview: show what these manifests would change once they are applied. Files or directories "
                 "on the controller. See docs/preview.md",
         "molecule_init": "with nodenet_ci: also write a CI file that previews these manifests on each pull request. "
-                         "That job also gets nodenet_proposed_deletions, nodenet_saves and nodenet_refuse. See "
-                         "docs/preview.md"}, pin=Pin.UNSET),
+                         "That job also gets nodenet_proposed_deletions, nodenet_proposed_namespace, nodenet_saves and "
+                         "nodenet_refuse. See docs/preview.md"}, pin=Pin.UNSET),
     "nodenet_proposed_deletions": PlaybookVariable("paths", "plan apply molecule_init", {
         "plan": "the same for manifests that would be deleted"}, pin=Pin.UNSET),
+    "nodenet_proposed_base": PlaybookVariable("paths", "plan apply", {
+        "plan": "the manifests before the change. Objects that nodenet_proposed lacks are deleted, and equal ones are "
+                "left out"}, pin=Pin.UNSET),
+    "nodenet_proposed_namespace": PlaybookVariable("str", "plan apply molecule_init", {
+        "plan": "the namespace of the manifests that name none"},
+        computed_default="that of the kubeconfig's context if the API is the source, otherwise default", pin=Pin.UNSET),
+    "nodenet_proposed_command": PlaybookVariable("str", "molecule_init", {
+        "molecule_init": "a shell command that prints the manifests, such as kustomize build. The preview job runs it "
+                         "in each directory of nodenet_proposed, for the base and the head"}),
     "nodenet_refuse": _setting("list", "plan apply molecule_init", {
         "plan": "with losses, fail if the summary has a red line. A preview also fails on effects",
         "apply": "effects on connections that this run must not have, such as [losses]. A node with such changes "

@@ -28,6 +28,7 @@ CHANGED = {"nodenet_strict": False, "nodenet_serial": "100%", "nodenet_commit_co
            "nodenet_commit_confirm_timeout": 600, "nodenet_probes": [{**PROBE, "command": ["echo"]}],
            "nodenet_probe_tasks": "other/tasks.yml", "nodenet_current_endpoints": True,
            "nodenet_proposed": "cluster.json", "nodenet_proposed_deletions": "cluster.json",
+           "nodenet_proposed_base": "cluster.json", "nodenet_proposed_namespace": "store",
            **dict.fromkeys(REFUSALS, ["rejected"])}
 
 

@@ -30,7 +30,7 @@ from ...common.vault import use_vault_passwords
 from ..proposal.proposal import Manifests, Proposal, propose, read_manifests
 from .scope import SERVICE_KINDS, ObjectDifference, difference, narrowed
 from .stored import FACTS_FILE, NODES_FILE, OBJECT_FILES, PreviewFacts
-from .variables import APPLIED, DELETED, manifest_paths, preview_variable, saves_path
+from .variables import ManifestSources, manifest_sources, preview_variable, saves_path
 
 _RESTART = "The preview shows the rules that kube-proxy writes after its restart"
 
@@ -41,7 +41,7 @@ def read_input(action: Any, variables: Variables, source: Mapping[str, Any] | No
     The result has no ``path``, so no later task can take a part of the cluster for the input of the nodes.
     """
     use_vault_passwords(action._loader)
-    reader = PreviewInput(manifest_paths(variables, APPLIED), manifest_paths(variables, DELETED))
+    reader = PreviewInput(manifest_sources(variables))
     arguments = {"dest": reader.folder}
     if source:
         warn_if_replaced(variables, source)
@@ -60,14 +60,14 @@ class PreviewInput:
 
     _manifests: Manifests
 
-    def __init__(self, applied: Sequence[str], deleted: Sequence[str]) -> None:
-        self._paths = applied, deleted
+    def __init__(self, sources: ManifestSources) -> None:
+        self._sources = sources
         self.folder = tempfile.mkdtemp(prefix="nodenet-preview-", dir=C.DEFAULT_LOCAL_TMP)
 
     def read_manifests(self, api: Mapping[str, Any] | None) -> None:
         """Read the manifests. ``api``: that option, if it is the source of the cluster."""
         namespace = "" if api is None else ApiOptions(api).context.namespace
-        self._manifests = read_manifests(*self._paths, namespace or "default")
+        self._manifests = read_manifests(*self._sources, assumed_namespace=namespace or "default")
 
     @property
     def needs_pods(self) -> bool:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+from typing import NamedTuple
 
 from ansible.module_utils.common.validation import check_type_list
 
@@ -13,11 +14,32 @@ from ...common.host_variables import variables_by_host
 from ...common.settings import Variables
 
 APPLIED, DELETED = "nodenet_proposed", "nodenet_proposed_deletions"
+BASE, NAMESPACE = "nodenet_proposed_base", "nodenet_proposed_namespace"
+
+
+class ManifestSources(NamedTuple):
+    """The arguments of ``read_manifests`` that the user gives."""
+
+    applied: list[str]
+    deleted: list[str]
+    namespace: str
+    base: list[str]
+
+
+def manifest_sources(variables: Variables) -> ManifestSources:
+    """Return where the manifests of a preview are. Raises ``ValueError``."""
+    applied, deleted, base = (manifest_paths(variables, name) for name in (APPLIED, DELETED, BASE))
+    if variables.get(BASE) == "":
+        raise ValueError(f"{BASE} is an empty text. Give a path, or [] for a preview without a base")
+    if not applied and (base or not deleted):
+        raise ValueError(f"{BASE if base else NAMESPACE} is set, but {APPLIED} is not. Set it to the manifests after "
+                         "the change")
+    return ManifestSources(applied, deleted, str(variables.get(NAMESPACE) or ""), base)
 
 
 def preview_variable(variables: Variables) -> str:
     """Return the name of a variable that asks for a preview; empty if none does."""
-    return next((name for name in (APPLIED, DELETED) if variables.get(name)), "")
+    return next((name for name in (APPLIED, DELETED, BASE, NAMESPACE) if variables.get(name)), "")
 
 
 def refuse_preview(variables: Variables) -> None:

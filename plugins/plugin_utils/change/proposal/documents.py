@@ -9,7 +9,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -24,7 +24,7 @@ from .objects import ApiObject
 
 RENDER_ADVICE = "Render it first, for example with helm template or envsubst, and give the output"
 _SUFFIXES = (".yaml", ".yml", ".json", ".yaml.gz", ".yml.gz", ".json.gz")
-_KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 _OBJECT_KEYS = frozenset(("apiVersion", "kind", "metadata", "spec"))
 _has_kind = re.compile(rb"""\bkind["']?\s*:""").search
 #: Go's and Jinja's templates, outside of comments.
@@ -32,32 +32,54 @@ _template = re.compile(rb"(?m)^[^#\n]*?\{[{%]").search
 _quoted = re.compile(r"""['"].*['"]""")
 
 
-def read_objects(path: str, notes: list[str]) -> list[tuple[str, ApiObject]]:
-    """Return the objects in a file or below a directory, each with its file, in the order of ``kubectl apply -R``.
+class PathContent(NamedTuple):
+    """What a file or a directory has."""
 
-    Adds what was skipped to ``notes``. Raises ``ClusterFileError``, also if there is no object.
+    #: Each with its file, in the order of ``kubectl apply -R``.
+    objects: list[tuple[str, ApiObject]]
+    kustomizations: list[str]
+    #: What was skipped.
+    notes: list[str]
+
+
+def read_path(path: str, may_be_empty: bool = False) -> PathContent:
+    """Return the objects in a file or below a directory.
+
+    Raises ``ClusterFileError``, also if there is no object. ``may_be_empty`` allows that, but not for a file with other
+    content, which can be the error of a command.
     """
     is_directory = os.path.isdir(path)
-    objects: list[tuple[str, ApiObject]] = []
+    content = PathContent([], [], [])
     skipped = []
     for file in _entries(path) if is_directory else [path]:
         in_file = []
-        if os.path.basename(file) in _KUSTOMIZATIONS:
-            notes.append(f"{file} is not evaluated, so its namespace, names, labels and patches are missing. To "
-                         "include them, preview the output of kustomize build")
+        if os.path.basename(file) in KUSTOMIZATIONS:
+            content.kustomizations.append(file)
             continue
         if not is_directory or _can_be_manifest(file):
-            in_file = _objects_in(file, is_directory, notes)
-        if not in_file:
+            in_file = _objects_in(file, is_directory, content.notes)
+        if not in_file and is_directory:
             skipped.append(os.path.relpath(file, path))
-        objects += [(file, item) for item in in_file]
-    if not objects:
-        raise ClusterFileError(f"{path} has no manifest. A manifest is YAML or JSON with apiVersion, kind and "
-                               "metadata. For a chart or a kustomization, give the output of helm template or "
-                               "kustomize build. If this is such an output, the command has probably failed")
-    notes += [f"Skipped in {path}, because they are hidden or no manifests: {first_names(skipped[start:start + 10])}"
-              for start in range(0, len(skipped), 10)]
-    return objects
+        content.objects.extend((file, item) for item in in_file)
+    if not content.objects:
+        if content.kustomizations or not may_be_empty:
+            raise no_manifest(path)
+        content.notes.append(f"{path} has no manifest, so it counts as empty")
+    content.notes.extend(f"Skipped in {path}, because they are hidden or no manifests: "
+                         f"{first_names(skipped[start:start + 10])}" for start in range(0, len(skipped), 10))
+    return content
+
+
+def no_manifest(path: str) -> ClusterFileError:
+    """Return the error about a path without objects, for the caller to raise."""
+    return ClusterFileError(f"{path} has no manifest. A manifest is YAML or JSON with apiVersion, kind and metadata. "
+                            "For a chart or a kustomization, give the output of helm template or kustomize build. If "
+                            "this is such an output, the command has probably failed")
+
+
+def read_documents(file: str) -> list[Any]:
+    """Return the documents in a file, whatever they are. Raises ``ClusterFileError``."""
+    return _parse(file, _read(file))
 
 
 def _entries(directory: str) -> Iterator[str]:
@@ -79,16 +101,22 @@ def _can_be_manifest(file: str) -> bool:
     return name.lower().endswith(_SUFFIXES) and not name.startswith(".") and not is_special(file)
 
 
-def _objects_in(file: str, may_be_other: bool, notes: list[str]) -> list[ApiObject]:
-    """Return the objects in a file. ``may_be_other``: it need not be valid unless it mentions a kind."""
+def _read(file: str) -> bytes:
     try:
-        data = to_utf8(read_bytes(decrypted_path(file)))
+        return to_utf8(read_bytes(decrypted_path(file)))
     except InputError as error:
         raise ClusterFileError(f"{file} {error}") from None
+
+
+def _objects_in(file: str, may_be_other: bool, notes: list[str]) -> list[ApiObject]:
+    """Return the objects in a file. ``may_be_other``: it need not be valid unless it mentions a kind."""
+    data = _read(file)
     if may_be_other and not _has_kind(data) and b"apiVersion" not in data:
         return []
     documents = _parse(file, data)
     if not any(map(_resembles_object, documents)):
+        if documents and not may_be_other:
+            raise no_manifest(file)
         return []
     objects: list[ApiObject] = []
     for number, document in enumerate(documents, 1):

@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import os
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
@@ -15,31 +17,24 @@ from ....module_utils.cluster.lenient import mapping_in
 from ....module_utils.cluster.misspellings import meant_key
 from ....module_utils.cluster.reduce import keep_fields
 from ....module_utils.messages import short_repr
-from .documents import read_objects
+from .base import Manifest, compare
+from .documents import PathContent, no_manifest, read_path
 from .field_types import TEXT, check_fields
+from .kustomize import kustomization_remarks, refuse_patches
 from .objects import API_VERSIONS, NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, key_of, spec_of
+from .remarks import Remark
 from .schemas import SCHEMAS, SHORT_NAME
+
+__all__ = ["PROXY_CONFIG", "Edit", "Manifest", "Manifests", "evaluated_part", "read_manifests"]
 
 PROXY_CONFIG = ObjectKey("ConfigMap", "kube-system", "kube-proxy")
 #: The other fields of these kinds can have secrets, and no rule depends on them.
 _EVALUATED_FIELDS = {kind: {**KEPT_FIELDS[kind], "metadata": True} for kind in ("Pod", "ConfigMap")}
 #: Common kinds without namespaces, by the beginning or the end of their names. Only their titles depend on this.
-_CLUSTER_PREFIXES = ("Cluster", "Global", "CustomResourceDefinition", "APIService", "BGP", "ServiceCIDR")
-_CLUSTER_SUFFIXES = ("Class", "WebhookConfiguration", "PersistentVolume", "HostEndpoint", "Namespace")
-
-
-class Manifest(NamedTuple):
-    """One object of an evaluated kind in a file."""
-
-    key: ObjectKey
-    file: str
-    body: ApiObject
-    #: The same object in the base; None if there is no base, or if it lacks the object.
-    base: ApiObject | None = None
-
-    def error(self, rejection: RejectedField, notes: Sequence[str] = ()) -> ClusterFileError:
-        """Return the error that names file, object and field, for the caller to raise."""
-        return ClusterFileError(". ".join([f"{self.file}: {self.key.title}: {rejection}", *notes]))
+_CLUSTER_PREFIXES = ("Cluster", "Global", "CustomResourceDefinition", "APIService", "BGP", "ServiceCIDR",
+                     "CiliumClusterwide", "Installation")
+_CLUSTER_SUFFIXES = ("Class", "WebhookConfiguration", "PersistentVolume", "HostEndpoint", "Namespace",
+                     "AdminNetworkPolicy")
 
 
 class Edit(NamedTuple):
@@ -74,6 +69,9 @@ class Manifests:
     unchanged: tuple[Manifest, ...] = field(default=(), repr=False)
     #: Whether a base was given. If not, each manifest is here, also one that changes nothing.
     has_base: bool = False
+    #: Whether an object that can change names no namespace, and the user has given none.
+    assumes_namespace: bool = False
+    remarks: tuple[Remark, ...] = ()
 
     @property
     def kinds(self) -> frozenset[str]:
@@ -88,28 +86,80 @@ class Manifests:
             for manifest in self.applied)
 
 
-def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: str = "default") -> Manifests:
-    """Return the manifests in files and directories. ``namespace`` is for those that name none.
+def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: str = "", base: Sequence[str] = (),
+                   assumed_namespace: str = "default") -> Manifests:
+    """Return the manifests in files and directories. With the paths of a ``base``, only those that differ from it.
 
-    Raises ``ClusterFileError`` with the file, the object and the field.
+    ``namespace`` is for the manifests that name none, and ``assumed_namespace`` takes its place if it is empty. Raises
+    ``ClusterFileError`` with the file, the object and the field.
     """
-    if not SHORT_NAME.accepts(namespace):
-        raise ClusterFileError(f"The namespace {short_repr(namespace)} is not {SHORT_NAME.description}")
-    notes: list[str] = []
-    others = []
-    manifests: dict[bool, list[Manifest]] = {False: [], True: []}
-    for is_deleted, paths in ((False, applied), (True, deleted)):
-        for file, item in (pair for path in dict.fromkeys(paths) for pair in read_objects(path, notes)):
-            manifest = Manifest(_written_key(item, namespace), file, item)
-            try:
-                if _is_evaluated(manifest, is_deleted):
-                    manifests[is_deleted].append(_checked(manifest, is_deleted))
-                else:
-                    others.append(Edit(manifest.key, item["apiVersion"], file,
-                                       *((item, None) if is_deleted else (None, item))))
-            except RejectedField as rejection:
+    default = namespace or assumed_namespace
+    if not SHORT_NAME.accepts(default):
+        raise ClusterFileError(f"The namespace {short_repr(default)} is not {SHORT_NAME.description}")
+    _check_base(base, applied)
+    head, removed, before = (_read(paths, may_be_empty) for paths, may_be_empty in (
+        (applied, bool(base)), (deleted, False), (base, True)))
+    if base and not head.objects and not before.objects:
+        raise no_manifest(", ".join(applied))
+    refuse_patches([file for file, _item in (*head.objects, *removed.objects)])
+    notes = [*head.notes, *removed.notes, *(() if before.objects else before.notes)]
+    if not base:
+        notes += [f"{file} is not evaluated. To include it, preview the output of kustomize build"
+                  for file in (*head.kustomizations, *removed.kustomizations)]
+    sides = compare(*(_manifests_in(content, default) for content in (head, removed, before)), default)
+    notes += [f"{manifest.key.title} is a test of Helm, which no release creates" for manifest in sides.tests]
+    evaluated, others = _split(sides.changed, False)
+    deletions, other_deletions = _split(sides.deleted, True)
+    changing = (*sides.changed, *sides.deleted)
+    return Manifests(
+        evaluated, deletions, (*others, *other_deletions), tuple(notes), tuple(sides.unchanged), bool(base),
+        not namespace and any(manifest.lacks_namespace for manifest in changing),
+        tuple(kustomization_remarks(head.kustomizations, before.kustomizations if base else None, bool(changing))))
+
+
+def _check_base(base: Sequence[str], applied: Sequence[str]) -> None:
+    for path in base:
+        if not os.path.exists(path):
+            raise ClusterFileError(f"The base {path} does not exist. If there were no manifests before this change, "
+                                   "give an empty file or directory")
+        inner = Path(path).resolve()
+        for outer in {Path(directory).resolve() for directory in applied}.intersection(inner.parents):
+            if not any(part.startswith(".") for part in inner.relative_to(outer).parts):
+                raise ClusterFileError(f"The base {path} is inside {outer}, so its manifests would also be in the "
+                                       "head. Move it out of that directory")
+
+
+def _read(paths: Sequence[str], may_be_empty: bool) -> PathContent:
+    contents = [read_path(path, may_be_empty) for path in dict.fromkeys(paths)]
+    return PathContent([pair for content in contents for pair in content.objects],
+                       [file for content in contents for file in content.kustomizations],
+                       [note for content in contents for note in content.notes])
+
+
+def _manifests_in(content: PathContent, default_namespace: str) -> list[Manifest]:
+    manifests = []
+    for file, item in content.objects:
+        key = _written_key(item, default_namespace)
+        lacks_namespace = bool(key.namespace) and not mapping_in(item, "metadata").get("namespace")
+        manifests.append(Manifest(key, file, item, lacks_namespace=lacks_namespace))
+    return manifests
+
+
+def _split(manifests: Iterable[Manifest], is_deleted: bool) -> tuple[tuple[Manifest, ...], list[Edit]]:
+    """Return the checked manifests that are evaluated, and the others."""
+    evaluated, others = [], []
+    for manifest in manifests:
+        try:
+            if _is_evaluated(manifest, is_deleted):
+                evaluated.append(_checked(manifest, is_deleted))
+                continue
+        except RejectedField as rejection:
+            # A mistake in the base must not stop the change that removes it.
+            if not is_deleted or manifest.base is None:
                 raise manifest.error(rejection) from None
-    return Manifests(tuple(manifests[False]), tuple(manifests[True]), tuple(others), tuple(notes))
+        old, new = (manifest.body, None) if is_deleted else (manifest.base, manifest.body)
+        others.append(Edit(manifest.key, manifest.body["apiVersion"], manifest.file, old, new))
+    return tuple(evaluated), others
 
 
 def evaluated_part(kind: str, item: ApiObject) -> ApiObject:
@@ -160,6 +210,7 @@ def _is_evaluated(manifest: Manifest, is_deleted: bool) -> bool:
 def _checked(manifest: Manifest, is_deleted: bool) -> Manifest:
     """Return a valid manifest with its namespace. Of one that is deleted, only the identity counts."""
     key, body = manifest.key, manifest.body
+    manifest = manifest._replace(base=manifest.base and evaluated_part(key.kind, manifest.base))
     if is_deleted:
         check_fields(keep_fields(body, {"metadata": {"name": True, "namespace": True}}), {"metadata": {
             "name": SCHEMAS.get(key.kind, SCHEMAS["Service"])["metadata"]["name"], "namespace": TEXT}})

@@ -25,6 +25,7 @@ from .previous import LAST_APPLIED
 from .remarks import Remark
 from .services import stored_service
 from .slice_controller import SliceController
+from .sources import source_remarks
 from .store import ObjectStore, service_of
 
 __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
@@ -84,7 +85,7 @@ class _Proposer:
         self._kinds_read = kinds_read(items)
         self._notes = list(manifests.notes)
         self._edits = list(manifests.others)
-        self._remarks: list[Remark] = []
+        self._remarks = [*manifests.remarks, *source_remarks(manifests, self._store)]
         self._controller = SliceController(self._store, "Pod" in self._kinds_read, self._notes)
         self._pod_placeholders: dict[str, str] = {}
         self._changes: list[ProposedChange] = []

@@ -1,0 +1,90 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Pairs the manifests of the head with those of the base. Files, order and notation do not count."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.lenient import mapping_in
+from .objects import ApiObject, ObjectKey, RejectedField, annotations_of, key_of
+
+HELM_HOOK = "helm.sh/hook"
+_TEST_HOOKS = ("test", "test-success", "test-failure")
+#: The API group, and the key with a namespace unless the kind is known to have none.
+_Identity = tuple[str, ObjectKey]
+
+
+class Manifest(NamedTuple):
+    """One object in a file."""
+
+    key: ObjectKey
+    file: str
+    body: ApiObject
+    #: The same object in the base; None if there is no base, or if it lacks the object.
+    base: ApiObject | None = None
+    #: Whether the namespace in ``key`` is not from the file.
+    lacks_namespace: bool = False
+
+    def error(self, rejection: RejectedField, notes: Sequence[str] = ()) -> ClusterFileError:
+        """Return the error that names file, object and field, for the caller to raise."""
+        return ClusterFileError(". ".join([f"{self.file}: {self.key.title}: {rejection}", *notes]))
+
+
+class ComparedManifests(NamedTuple):
+    """What a change does to the manifests. None of them is checked."""
+
+    #: Also the new ones. Without a base, all of the head.
+    changed: list[Manifest]
+    deleted: list[Manifest]
+    unchanged: list[Manifest]
+    #: The new and changed ones that only ``helm test`` creates.
+    tests: list[Manifest]
+
+
+def compare(head: list[Manifest], deleted: list[Manifest], base: list[Manifest], namespace: str) -> ComparedManifests:
+    """Return the difference. ``deleted``: what is deleted first in any case. ``namespace``: of those that name none."""
+    previous = {_identity(manifest, namespace): manifest for manifest in base}
+    # Of several manifests for one object, the last one stays.
+    final = {_identity(manifest, namespace): manifest for manifest in head}
+    replaced = {_identity(manifest, namespace) for manifest in deleted}
+    missing = [manifest._replace(base=manifest.body) for identity, manifest in previous.items()
+               if identity not in final and identity not in replaced and not _is_test(manifest)]
+    equal = {identity for identity in final.keys() & previous.keys() - replaced
+             if _content(final[identity]) == _content(previous[identity])}
+    unchanged = [manifest for identity, manifest in final.items() if identity in equal]
+    sides = ComparedManifests([], [*deleted, *missing], unchanged, [])
+    for manifest in head:
+        identity = _identity(manifest, namespace)
+        if identity in equal:
+            continue
+        earlier = None if identity in replaced else previous.get(identity)
+        if _is_test(manifest) and (earlier is None or _is_test(earlier)):
+            sides.tests.append(manifest)
+            continue
+        sides.changed.append(manifest._replace(base=earlier.body if earlier else None))
+        if earlier:
+            previous[identity] = manifest
+    return sides
+
+
+def _identity(manifest: Manifest, default_namespace: str) -> _Identity:
+    group = manifest.body["apiVersion"].rpartition("/")[0]
+    if group == "crd.projectcalico.org":
+        group = "projectcalico.org"
+    if manifest.key.namespace or key_of(manifest.body):
+        return group, manifest.key
+    # The name of a kind is only a hint that it has no namespaces. The other side can name the default one.
+    return group, manifest.key._replace(namespace=default_namespace)
+
+
+def _content(manifest: Manifest) -> ApiObject:
+    return {**manifest.body, "metadata": {**mapping_in(manifest.body, "metadata"), "namespace": None}}
+
+
+def _is_test(manifest: Manifest) -> bool:
+    """Return whether a manifest starts a test. Its pod often has the labels of the chart's Service."""
+    return manifest.key.kind in ("Pod", "Job") and annotations_of(manifest.body).get(HELM_HOOK) in _TEST_HOOKS
