@@ -1,25 +1,27 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Computes the object that ``kubectl apply`` asks the API server to store."""
+"""Computes the object that each tool asks the API server to store."""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from typing import Any
 
 from ....module_utils.cluster.kept_fields import KEPT_FIELDS
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
-from ....module_utils.messages import first_names, one_line
+from ....module_utils.messages import first_names
 from .manifests import Manifest, evaluated_part
 from .merge import merge, merge_ports_by_identity, merge_ports_by_number, port_identity
-from .objects import ApiObject, RejectedField, annotations_of, is_calico_kind, spec_of
-from .previous import LAST_APPLIED, PreviousManifest, last_applied, previous_manifest
+from .objects import ApiObject, RejectedField, annotations_of, is_calico_kind, labels_of, spec_of
+from .previous import LAST_APPLIED, PreviousManifest, fields_of_others, last_applied, previous_manifests
 from .schemas import SERVER_METADATA
+from .tools import Tool
 
 
-def requested_object(manifest: Manifest, live: ApiObject | None, notes: list[str]) -> ApiObject:
-    """Return the result of the merge, before the API server's defaults and checks. Raises ``RejectedField``."""
+def requested_objects(manifest: Manifest, live: ApiObject | None) -> dict[Tool, ApiObject]:
+    """Return the result of each tool's merge, before the API server's defaults and checks. Raises ``RejectedField``."""
     kind, body = manifest.key.kind, manifest.body
     if kind == "Service":
         for index, port in enumerate(mappings_among(spec_of(body).get("ports"))):
@@ -30,19 +32,71 @@ def requested_object(manifest: Manifest, live: ApiObject | None, notes: list[str
     # A new Node keeps its status. That of a new Pod is the only hint at its address.
     body = _as_sent(body, keeps_status=live is None and kind in ("Node", "Pod"))
     if live is None:
-        return merge({}, body, {})
-    previous = previous_manifest(live, body)
-    if previous is None:
-        notes += _kept_fields_note(manifest, live)
-        previous = PreviousManifest({})
-    fields = _without_server_fields(evaluated_part(kind, previous.fields))
-    merged = merge(fields, body, live, by_field=bool(previous.manager))
+        return {tool: merge({}, body if tool is Tool.KUBECTL else _with_empty_values(body), {}) for tool in Tool}
+    previous = previous_manifests(manifest, live)
+    requested = {}
+    for tool in Tool:
+        fields, is_owned = previous.get(tool, PreviousManifest({}))
+        fields = _without_server_fields(evaluated_part(kind, fields))
+        if tool is Tool.SERVER_SIDE:
+            merged = _server_side(kind, fields, _with_empty_values(body), live, fields_of_others(manifest, live))
+        else:
+            merged = _client_side(kind, PreviousManifest(fields, is_owned), body, live)
+        requested[tool] = {**merged, "apiVersion": live.get("apiVersion") or body["apiVersion"]}
+    return requested
+
+
+def content_of(item: ApiObject) -> ApiObject:
+    """Return an object without kubectl's annotation and without empty fields, for a comparison."""
+    annotations = {key: text for key, text in annotations_of(item).items() if key != LAST_APPLIED}
+    return {**{key: value for key, value in item.items() if value}, "metadata": (labels_of(item), annotations)}
+
+
+def _client_side(kind: str, previous: PreviousManifest, body: ApiObject, live: ApiObject) -> ApiObject:
+    merged = merge(previous.fields, body, live, by_field=previous.is_owned)
+    ports, live_ports = spec_of(body).get("ports"), spec_of(live).get("ports")
+    if kind != "Service" or ports is None or not live_ports:
+        return merged
+    old_ports = _valid_ports(previous.fields)
+    if previous.is_owned:
+        # The removal of a default that no manifest had would hit another port with the same number.
+        old_ports = [{name: value for name, value in port.items()
+                      if (name, value) not in (("protocol", "TCP"), ("targetPort", port["port"]))}
+                     for port in old_ports]
+    return {**merged, "spec": {**spec_of(merged), "ports": merge_ports_by_number(old_ports, ports, live_ports)}}
+
+
+def _server_side(kind: str, previous: ApiObject, body: ApiObject, live: ApiObject,
+                 others: Sequence[ApiObject] = ()) -> ApiObject:
+    merged = merge(previous, body, live, by_field=True)
     if kind == "Service":
-        _merge_ports(manifest, merged, previous, spec_of(body).get("ports"), live, notes)
-    if previous.manager and _read_fields(kind, merged) != _read_fields(kind, merge({}, body, live)):
-        notes.append(f"{manifest.key.title} is merged as its manager {one_line(previous.manager)} would do it. A "
-                     "client-side kubectl apply would remove no field")
-    return {**merged, "apiVersion": live.get("apiVersion") or body["apiVersion"]}
+        spec = dict(spec_of(merged))
+        if spec_of(body).get("ports") is not None:
+            spec["ports"] = merge_ports_by_identity(_valid_ports(previous), body["spec"]["ports"],
+                                                    spec_of(live).get("ports"))
+        # A selector is one value, and not a set of keys.
+        if "selector" in spec_of(body) or "selector" in spec_of(previous):
+            spec["selector"] = spec_of(body).get("selector") or {}
+        merged["spec"] = spec
+    if others:
+        for fields in (*others, body):
+            merged = _server_side(kind, {}, fields, merged)
+    return merged
+
+
+def _valid_ports(previous: ApiObject) -> list[ApiObject]:
+    """Return the ports of a previous manifest, which nothing has checked."""
+    return [port for port in mappings_among(spec_of(previous).get("ports"))
+            if isinstance(port.get("port"), (int, float)) and isinstance(port.get("protocol") or "", str)]
+
+
+def _with_empty_values(body: ApiObject) -> ApiObject:
+    """Return a manifest as the API server decodes it: null in a mapping of strings is the empty string."""
+    decoded = dict(body)
+    for parent, name in (("metadata", "labels"), ("metadata", "annotations"), ("spec", "selector")):
+        if strings := mapping_in(mapping_in(body, parent), name):
+            decoded[parent] = {**decoded[parent], name: {key: text or "" for key, text in strings.items()}}
+    return decoded
 
 
 def _without_server_fields(body: ApiObject) -> ApiObject:
@@ -90,40 +144,21 @@ def claimed_values(service: ApiObject | None) -> list[Any]:
     return [value for value in values if value and isinstance(value, (str, int))]
 
 
-def _merge_ports(manifest: Manifest, merged: ApiObject, previous: PreviousManifest, ports: list[ApiObject] | None,
-                 live: ApiObject, notes: list[str]) -> None:
-    """Replace the ports in ``merged``, which are those of the manifest, with the result of merging each of them."""
-    if ports is None or not spec_of(live).get("ports"):
-        return
-    merge_ports = merge_ports_by_identity if previous.manager else merge_ports_by_number
-    merged_ports = merge_ports(spec_of(previous.fields).get("ports"), ports, spec_of(live)["ports"])
-    merged["spec"] = {**spec_of(merged), "ports": merged_ports}
-    by_identity = {port_identity(port): port for port in merged_ports}
-    for port in ports:
-        if not merge({}, port, {}).items() <= by_identity.get(port_identity(port), {}).items():
-            notes.append(f"{manifest.key.title}: port {port['port']} will not be as in {manifest.file}, because "
-                         "kubectl apply confuses ports with the same number. Use kubectl apply --server-side or "
-                         "kubectl replace")
-
-
-def _read_fields(kind: str, item: ApiObject) -> dict[str, Any]:
-    return {field: spec_of(item).get(field) for field in (*KEPT_FIELDS[kind].get("spec", ()), "selector")
-            if field != "ports"}
-
-
-def _kept_fields_note(manifest: Manifest, live: ApiObject) -> list[str]:
-    """Return a note about the fields that stay although the manifest lacks them, and that a user has probably set."""
+def kept_fields(manifest: Manifest, live: ApiObject | None) -> str:
+    """Return a text about fields that the manifest lacks and a user has probably set, if no previous one is known."""
+    if live is None or previous_manifests(manifest, live):
+        return ""
     kind, spec = manifest.key.kind, spec_of(manifest.body)
     kept = []
     if is_calico_kind(kind):
-        kept = [field for field, value in _read_fields(kind, live).items() if value and field not in spec]
+        kept = [field for field in KEPT_FIELDS[kind].get("spec", ()) if spec_of(live).get(field) and field not in spec]
     elif kind == "Service":
         kept = _kept_service_fields(spec, spec_of(live))
     if not kept:
-        return []
-    return [f"{manifest.key.title} has no record of an earlier apply, so it keeps what the manifest lacks: "
-            f"{first_names([f'spec.{field}' for field in kept])}. If the cluster has such a record, preview with the "
-            "API or an export of kubectl as the source. Otherwise, set a field to null to remove it"]
+        return ""
+    return (f"{manifest.key.title} has no record of an earlier apply, so it keeps what the manifest lacks: "
+            f"{first_names([f'spec.{field}' for field in kept])}. If the previous manifest had that, set "
+            "nodenet_proposed_base")
 
 
 def _kept_service_fields(spec: ApiObject, live_spec: ApiObject) -> list[str]:
@@ -131,6 +166,6 @@ def _kept_service_fields(spec: ApiObject, live_spec: ApiObject) -> list[str]:
                                 "internalTrafficPolicy", "loadBalancerSourceRanges", "trafficDistribution")
             if field not in spec and live_spec.get(field) not in (None, [], "ClusterIP", "Cluster", "None")]
     kept += [f"selector[{key}]" for key in mapping_in(live_spec, "selector") if key not in mapping_in(spec, "selector")]
-    numbers = [port["port"] for port in mappings_among(spec.get("ports"))]
-    return kept + [f"ports[port={port.get('port')}]" for port in mappings_among(live_spec.get("ports"))
-                   if port.get("port") not in numbers]
+    written = set(map(port_identity, mappings_among(spec.get("ports"))))
+    return kept + [f"ports[{number}/{protocol}]" for number, protocol
+                   in map(port_identity, mappings_among(live_spec.get("ports"))) if (number, protocol) not in written]

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mapping_in
 from .objects import ApiObject, ObjectKey, RejectedField, annotations_of, key_of
+from .remarks import Remark, RemarkLevel
 
 HELM_HOOK = "helm.sh/hook"
 _TEST_HOOKS = ("test", "test-success", "test-failure")
@@ -32,6 +33,11 @@ class Manifest(NamedTuple):
     def error(self, rejection: RejectedField, notes: Sequence[str] = ()) -> ClusterFileError:
         """Return the error that names file, object and field, for the caller to raise."""
         return ClusterFileError(". ".join([f"{self.file}: {self.key.title}: {rejection}", *notes]))
+
+    def remark(self, level: RemarkLevel, text: str, warning: str) -> Remark:
+        """Return a remark about the object."""
+        services = (self.key.full_name,) if self.key.kind == "Service" else ()
+        return Remark(level, text, warning, self.key, self.file, services)
 
 
 class ComparedManifests(NamedTuple):

@@ -10,13 +10,16 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
+from .manifests import Manifest
+from .merge import port_identity
 from .objects import ApiObject, annotations_of
+from .tools import Tool
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 #: Calico can keep the metadata of ``projectcalico.org/v3`` in this annotation of the stored object.
 _CALICO_METADATA = "projectcalico.org/metadata"
-#: These managers remove what their previous manifest had, although they do not use server-side apply.
-_CLIENT_SIDE_MANAGERS = ("helm", "kubectl-client-side-apply")
+#: Helm sets it on each object of a release.
+_HELM_RELEASE = "meta.helm.sh/release-name"
 #: Owning one of these mappings does not mean owning its keys.
 _SHARED_MAPPINGS = ("metadata", "labels", "annotations", "spec", "data")
 
@@ -25,8 +28,17 @@ class PreviousManifest(NamedTuple):
     """The fields that the last apply has set."""
 
     fields: ApiObject
-    #: The manager in ``managedFields`` that has them. Empty if they come from kubectl's annotation.
-    manager: str = ""
+    #: Whether they come from ``managedFields``, which has defaults, and lacks what others have changed since.
+    is_owned: bool = False
+
+
+class _Owner(NamedTuple):
+    """An entry of ``managedFields``. Its name says nothing, because each program can choose any."""
+
+    fields: ApiObject
+    is_server_side: bool
+    #: The names of its annotations. That of kubectl can be missing from the object.
+    annotations: frozenset[str]
 
 
 def last_applied(item: ApiObject | None) -> ApiObject:
@@ -36,21 +48,57 @@ def last_applied(item: ApiObject | None) -> ApiObject:
                    or value_at(_parsed(annotations.get(_CALICO_METADATA)), "annotations", LAST_APPLIED))
 
 
-def previous_manifest(live: ApiObject, manifest: ApiObject) -> PreviousManifest | None:
-    """Return what the last apply has set; None if the object has no record of one.
+def previous_manifests(manifest: Manifest, live: ApiObject) -> dict[Tool, PreviousManifest]:
+    """Return what each tool takes for the previous manifest; nothing if neither a base nor the object tells.
 
-    Of several managers, the one counts that has the most fields in common with the new manifest.
+    Without a base, each tool has its own record in the object. A tool that has left none gets that of another.
     """
+    if manifest.base is not None:
+        return dict.fromkeys(Tool, PreviousManifest(manifest.base))
+    owners = _owners(live)
+    updaters = [owner for owner in owners if not owner.is_server_side]
+    helm = [owner for owner in updaters if _HELM_RELEASE in owner.annotations]
+    closest = _closest(owners, manifest.body)
+    # Controllers create objects of the other kinds, so their closest owner need not come from a manifest.
+    if manifest.key.kind == "Service" and closest and closest in updaters and LAST_APPLIED not in closest.annotations:
+        helm.append(closest)
+    by_tool = {Tool.KUBECTL: next((owner for owner in updaters if LAST_APPLIED in owner.annotations), None),
+               Tool.SERVER_SIDE: _closest([owner for owner in owners if owner.is_server_side], manifest.body),
+               Tool.HELM: next(iter(helm), None)}
+    records = {tool: PreviousManifest(owner.fields, is_owned=True) for tool, owner in by_tool.items() if owner}
     if recorded := last_applied(live):
-        return PreviousManifest(recorded)
-    entries = [entry for entry in mappings_among(value_at(live, "metadata", "managedFields"))
-               if not entry.get("subresource")]
-    paths = set(_paths(manifest))
-    candidates = [PreviousManifest(_owned(live, mapping_in(entry, "fieldsV1")), str(entry.get("manager")))
-                  for entry in entries
-                  if entry.get("operation") == "Apply" or entry.get("manager") in _CLIENT_SIDE_MANAGERS]
-    common = [len(paths.intersection(_paths(candidate.fields))) for candidate in candidates]
-    return candidates[common.index(max(common))] if any(common) else None
+        records[Tool.KUBECTL] = PreviousManifest(recorded)
+    if not records:
+        return {}
+    fallback = records.get(Tool.KUBECTL) or next(iter(records.values()))
+    return {tool: records.get(tool, fallback) for tool in Tool}
+
+
+def fields_of_others(manifest: Manifest, live: ApiObject) -> list[ApiObject]:
+    """Return what a server-side apply cannot remove, because others own it. It takes over from a client-side apply."""
+    owners = _owners(live)
+    own = _closest([owner for owner in owners if owner.is_server_side], manifest.base or manifest.body)
+    if own is None:
+        return []
+    return [owner.fields for owner in owners if owner is not own and LAST_APPLIED not in owner.annotations]
+
+
+def _owners(live: ApiObject) -> list[_Owner]:
+    owners = []
+    for entry in mappings_among(value_at(live, "metadata", "managedFields")):
+        if not entry.get("subresource"):
+            fields = mapping_in(entry, "fieldsV1")
+            annotations = mapping_in(mapping_in(fields, "f:metadata"), "f:annotations")
+            owners.append(_Owner(_owned(live, fields), entry.get("operation") == "Apply",
+                                 frozenset(name.removeprefix("f:") for name in annotations)))
+    return owners
+
+
+def _closest(owners: list[_Owner], body: ApiObject) -> _Owner | None:
+    """Return the owner that has the most fields in common with a manifest; None if none has any."""
+    paths = set(_paths(body))
+    common = [len(paths.intersection(_paths(owner.fields))) for owner in owners]
+    return owners[common.index(max(common))] if any(common) else None
 
 
 def _parsed(text: Any) -> ApiObject:
@@ -77,10 +125,10 @@ def _owned(value: ApiObject, fields: dict[str, Any]) -> ApiObject:
 
 
 def _owned_items(items: list[ApiObject], fields: dict[str, Any]) -> Iterator[ApiObject]:
-    for name in fields:
-        identity = _parsed(name.removeprefix("k:"))
-        for item in items:
-            if identity and identity.items() <= item.items():
+    identities = {name: _parsed(name.removeprefix("k:")) for name in fields}
+    for item in items:
+        for name, identity in identities.items():
+            if identity and identity.items() <= {"protocol": "TCP", **item}.items():
                 yield {**_owned(item, mapping_in(fields, name)), **identity}
 
 
@@ -88,5 +136,9 @@ def _paths(value: ApiObject, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str
     for key, inner in value.items():
         if isinstance(inner, dict):
             yield from _paths(inner, (*prefix, key))
+        elif key == "ports":
+            # Each port can have another owner.
+            for port in mappings_among(inner):
+                yield from ((*prefix, key, str(port_identity(port))), (*prefix, key, str(port.get("name"))))
         else:
             yield (*prefix, key)

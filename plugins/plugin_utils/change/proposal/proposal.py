@@ -1,10 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Computes the objects that a cluster would have after ``kubectl delete`` and ``kubectl apply`` of manifests."""
+"""Computes the objects that a cluster would have after manifests are deleted and applied."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from enum import Enum
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -12,21 +13,22 @@ from typing import Any, NamedTuple
 from ....module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
 from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ....module_utils.cluster.kinds import CALICO_KINDS, kinds_read, markers
-from ....module_utils.cluster.lenient import mapping_in
+from ....module_utils.cluster.lenient import mapping_in, value_at
 from .allocation import Allocator
-from .apply import claimed_values, requested_object
+from .apply import claimed_values, content_of, kept_fields, requested_objects
 from .endpoints import MANAGED_BY, SLICE_CONTROLLER
 from .hints import ZONE_LABEL
 from .manifests import Edit, Manifest, Manifests, read_manifests
 from .new_pods import with_addresses
 from .objects import NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, annotations_of, is_calico_kind, labels_of
 from .other_kinds import stored_object
-from .previous import LAST_APPLIED
-from .remarks import Remark
+from .remarks import Remark, RemarkLevel
 from .services import stored_service
 from .slice_controller import SliceController
 from .sources import source_remarks
 from .store import ObjectStore, service_of
+from .tools import Tool
+from .worst import ToolComparison, ToolRun, Traffic, comparable
 
 __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
 
@@ -67,20 +69,44 @@ class Proposal(NamedTuple):
     remarks: list[Remark]
 
 
-def propose(items: list[Any], manifests: Manifests) -> Proposal:
+def propose(items: list[Any], manifests: Manifests, tools: Sequence[Tool] = tuple(Tool)) -> Proposal:
     """Return the objects of a cluster without and with the manifests. Deletions come first.
 
-    ``items``: the unreduced objects, which are not modified. Raises ``ClusterFileError`` if the API server would reject
-    a manifest, or if Pods are needed and missing.
+    ``items``: the unreduced objects, which are not modified. Where the ``tools`` differ, each object is as the worst of
+    them leaves it. Raises ``ClusterFileError`` if the API server would reject a manifest from each tool, or if Pods are
+    needed and missing.
     """
-    return _Proposer(items, manifests).run()
+    first = _Proposer(items, manifests, tools, {})
+    proposal = first.run()
+    if not first.disputed:
+        return proposal
+    runs = {tools[0]: ToolRun(Traffic(proposal.before), Traffic(proposal.after), first.rejections)}
+    for tool in tools[1:]:
+        proposer = _Proposer(items, manifests, [tool, *tools], {})
+        proposal = proposer.run()
+        runs[tool] = ToolRun(Traffic(proposal.before), Traffic(proposal.after), proposer.rejections)
+    for key, manifest in first.disputed.items():
+        if all(key in run.rejections for run in runs.values()):
+            raise manifest.error(first.rejections[key], first.explanations(manifest))
+    comparisons = {key: ToolComparison(manifest, runs) for key, manifest in first.disputed.items()}
+    proposal = _Proposer(items, manifests, tools, {key: results.worst for key, results in comparisons.items()}).run()
+    for comparison in comparisons.values():
+        proposal.remarks.extend(comparison.remarks())
+        proposal.notes.extend(comparison.notes())
+    return proposal
 
 
 class _Proposer:
     """Takes the place of the API server for one proposal."""
 
-    def __init__(self, items: list[Any], manifests: Manifests) -> None:
-        self._items, self._manifests = items, manifests
+    def __init__(self, items: list[Any], manifests: Manifests, tools: Sequence[Tool],
+                 chosen: Mapping[ObjectKey, Tool]) -> None:
+        """The first of the ``tools`` applies the objects for which none is ``chosen``."""
+        self._items, self._manifests, self._tools, self._chosen = items, manifests, tools, chosen
+        #: The manifests for which the tools send different objects.
+        self.disputed: dict[ObjectKey, Manifest] = {}
+        #: Why the API server rejects some of these.
+        self.rejections: dict[ObjectKey, RejectedField] = {}
         self._store = ObjectStore(items)
         self._kinds_read = kinds_read(items)
         self._notes = list(manifests.notes)
@@ -98,12 +124,12 @@ class _Proposer:
         for manifest in self._manifests.deleted:
             self._delete(manifest)
         for manifest in self._manifests.applied:
-            earlier_notes = len(self._notes)
             try:
                 self._apply(manifest)
             except RejectedField as rejection:
-                # The rejected field can come from the merge, and not from the manifest.
-                raise manifest.error(rejection, self._notes[earlier_notes:]) from None
+                if self._chosen or manifest.key not in self.disputed:
+                    raise manifest.error(rejection, self.explanations(manifest)) from None
+                self.rejections[manifest.key] = rejection
         self._update_slices()
         after = self._store.with_replacements(self._store.replaced)
         # A kind whose last object is deleted is empty, not unknown.
@@ -114,6 +140,10 @@ class _Proposer:
         not_evaluated = [f"{edit.key.title} ({edit.file})" for edit in self._edits if not edit.is_evaluated]
         return Proposal(before, after, self._changes, {**placeholders, **self._pod_placeholders}, not_evaluated,
                         list(dict.fromkeys(self._notes)), list(dict.fromkeys(self._remarks)))
+
+    def explanations(self, manifest: Manifest) -> list[str]:
+        """Return why a rejected field can come from the merge, and not from the manifest."""
+        return list(filter(None, [kept_fields(manifest, self._store.get(manifest.key))]))
 
     @cached_property
     def _allocator(self) -> Allocator:
@@ -152,7 +182,7 @@ class _Proposer:
 
     def _apply(self, manifest: Manifest) -> None:
         key, live = manifest.key, self._store.get(manifest.key)
-        requested = requested_object(manifest, live, self._notes)
+        requested = self._requested(manifest, live)
         if key.kind == "Service":
             stored = stored_service(key, requested, live, self._allocator, self._notes)
         else:
@@ -169,12 +199,25 @@ class _Proposer:
                                "manifest replaces the earlier one")
         self._files[key] = manifest.file
         self._store.replaced[key] = stored
-        if live and _content(live) == _content(stored):
+        if live and content_of(live) == content_of(stored):
             self._record(manifest, ChangeAction.UNCHANGED, [])
         else:
             self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, stored, is_evaluated=True))
             self._record(manifest, ChangeAction.CHANGED if live else ChangeAction.CREATED,
                          self._services_of(key, live, stored))
+
+    def _requested(self, manifest: Manifest, live: ApiObject | None) -> ApiObject:
+        by_tool = requested_objects(manifest, live)
+        requested = by_tool[self._chosen.get(manifest.key, self._tools[0])]
+        if any(by_tool[tool] != requested and comparable(by_tool[tool]) != comparable(requested)
+               for tool in self._tools):
+            self.disputed[manifest.key] = manifest
+        if kept := kept_fields(manifest, live):
+            if self._manifests.has_base or value_at(live, "metadata", "managedFields"):
+                self._notes.append(kept)
+            else:
+                self._remarks.append(manifest.remark(RemarkLevel.UNKNOWN, "the previous manifest is unknown", kept))
+        return requested
 
     def _can_create(self, manifest: Manifest) -> bool:
         """Return whether the effect of a new object is known, and add a note if the input can lack the object."""
@@ -186,7 +229,7 @@ class _Proposer:
                                "Calico. If it runs there, export its objects, too")
             return False
         if key.kind not in self._kinds_read:
-            self._notes.append(f"The cluster's objects include no {key.kind}, so {key.title} counts as new. If the "
+            self._notes.append(f"The cluster's objects include no {key.kind}, so each one counts as new. If the "
                                "cluster has that kind, export it, too")
         return True
 
@@ -230,9 +273,3 @@ class _Proposer:
 
 def _names(services: list[ObjectKey]) -> tuple[str, ...]:
     return tuple(sorted({key.full_name for key in services}))
-
-
-def _content(item: ApiObject) -> ApiObject:
-    """Return an object without kubectl's annotation and without empty fields, for a comparison."""
-    annotations = {key: text for key, text in annotations_of(item).items() if key != LAST_APPLIED}
-    return {**{key: value for key, value in item.items() if value}, "metadata": (labels_of(item), annotations)}

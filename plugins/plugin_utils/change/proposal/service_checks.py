@@ -26,8 +26,11 @@ def has_health_check(spec: ApiObject) -> bool:
     return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local"
 
 
-def check_service(spec: ApiObject, old: ApiObject) -> None:
-    """Raise ``RejectedField`` if the API server would reject a spec that has its defaults. ``old``: the stored one."""
+def check_service(spec: ApiObject, old: ApiObject, is_reduced: bool) -> None:
+    """Raise ``RejectedField`` if the API server would reject a spec that has its defaults.
+
+    ``old``: the stored one. ``is_reduced``: it can have lost fields, as in an archive.
+    """
     _check_type(spec)
     _check_ports(spec)
     check_fields(spec.get("externalIPs", []), [REACHABLE_ADDRESS], "spec.externalIPs")
@@ -36,8 +39,8 @@ def check_service(spec: ApiObject, old: ApiObject) -> None:
                      "spec.sessionAffinityConfig")
     for field, applies in (("healthCheckNodePort", has_health_check(spec) and has_health_check(old)),
                            ("loadBalancerClass", spec["type"] == old.get("type") == "LoadBalancer")):
-        if applies and field in old and spec.get(field) != old[field]:
-            raise RejectedField(f"spec.{field}", f"cannot change from {old[field]}")
+        if applies and (field in old or not is_reduced) and spec.get(field) != old.get(field):
+            raise RejectedField(f"spec.{field}", f"cannot change from {old.get(field, 'no value')}")
 
 
 def _check_type(spec: ApiObject) -> None:

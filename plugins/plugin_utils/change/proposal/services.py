@@ -24,7 +24,7 @@ def stored_service(key: ObjectKey, requested: ApiObject, live: ApiObject | None,
     if old:
         _keep_allocated(spec, old)
         _drop_for_type(spec, old)
-    check_service(spec, old)
+    check_service(spec, old, is_reduced=not value_at(live, "metadata", "uid"))
     if spec["type"] != "ExternalName":
         assign_cluster_ips(key, spec, {} if old.get("type") == "ExternalName" else old, allocator, notes)
     if has_node_ports(spec):

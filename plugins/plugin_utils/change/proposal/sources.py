@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ....module_utils.messages import first_names
-from .base import HELM_HOOK, Manifest
+from .base import HELM_HOOK
 from .manifests import Manifests
 from .objects import annotations_of
 from .remarks import Remark, RemarkLevel
@@ -25,19 +25,19 @@ def source_remarks(manifests: Manifests, store: ObjectStore) -> Iterator[Remark]
         if manifest.base is None:
             continue
         if key.kind == "Service" and key not in store.original(key.kind):
-            yield _remark(manifest, RemarkLevel.UNKNOWN, "is in the base, but not among the cluster's objects",
-                          f"{key.title} counts as new, so what its clients lose is unknown. Check the namespace, and "
-                          "the age of the export")
+            yield manifest.remark(RemarkLevel.UNKNOWN, "is in the base, but not among the cluster's objects",
+                                  f"{key.title} counts as new, so what its clients lose is unknown. Check the "
+                                  "namespace, and the age of the export")
         if HELM_HOOK in annotations_of(manifest.body) and HELM_HOOK not in annotations_of(manifest.base):
-            yield _remark(manifest, RemarkLevel.UNKNOWN, "becomes a hook",
-                          f"Helm deletes {key.title}, and creates it again only when the hook runs")
+            yield manifest.remark(RemarkLevel.UNKNOWN, "becomes a hook",
+                                  f"Helm deletes {key.title}, and creates it again only when the hook runs")
     for manifest in manifests.deleted:
         annotations = annotations_of(manifest.base)
         is_kept = annotations.get(_RESOURCE_POLICY) == "keep" or HELM_HOOK in annotations
         if is_kept and manifest.key in store.original(manifest.key.kind):
-            yield _remark(manifest, RemarkLevel.WARNING, "is missing from the head",
-                          f"kubectl deletes {manifest.key.title}, as shown. Helm keeps it, because of its annotation "
-                          f"{HELM_HOOK if HELM_HOOK in annotations else _RESOURCE_POLICY}")
+            yield manifest.remark(RemarkLevel.WARNING, "is missing from the head",
+                                  f"kubectl deletes {manifest.key.title}, as shown. Helm keeps it, because of its "
+                                  f"annotation {HELM_HOOK if HELM_HOOK in annotations else _RESOURCE_POLICY}")
 
 
 def _other_namespaces(manifests: Manifests, store: ObjectStore) -> Iterator[Remark]:
@@ -54,11 +54,6 @@ def _other_namespaces(manifests: Manifests, store: ObjectStore) -> Iterator[Rema
     for manifest in (*manifests.applied, *manifests.deleted, *manifests.unchanged):
         key = manifest.key
         if key.kind == "Service" and manifest.lacks_namespace and key not in services and key.name in by_name:
-            yield _remark(manifest, RemarkLevel.UNKNOWN, "names no namespace",
-                          f"The cluster has no {key.title}, but {first_names(sorted(by_name[key.name]))}. Set "
-                          "nodenet_proposed_namespace to the namespace of the manifests")
-
-
-def _remark(manifest: Manifest, level: RemarkLevel, text: str, warning: str) -> Remark:
-    services = (manifest.key.full_name,) if manifest.key.kind == "Service" else ()
-    return Remark(level, text, warning, manifest.key, manifest.file, services)
+            yield manifest.remark(RemarkLevel.UNKNOWN, "names no namespace",
+                                  f"The cluster has no {key.title}, but {first_names(sorted(by_name[key.name]))}. "
+                                  "Set nodenet_proposed_namespace to the namespace of the manifests")

@@ -16,7 +16,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workl
 from support.proposals import BASE, manifest, named, proposed, running_pod, shop, targets
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-TCP, UDP = ({"name": protocol.lower(), "port": 53, "protocol": protocol} for protocol in ("TCP", "UDP"))
 
 
 @pytest.fixture
@@ -60,27 +59,10 @@ def test_without_a_record_only_null_removes(preview, cluster):
     del named(cluster)["metadata"]["annotations"]
     proposal = preview(cluster, shop(sessionAffinity=None))
     assert [named(proposal.after)["spec"][field] for field in ("type", "sessionAffinity")] == ["NodePort", "None"]
-    assert "keeps what the manifest lacks: spec.type." in proposal.notes[0]
-    with pytest.raises(ClusterFileError, match=r"also in another port. .* no record .*ports\[port=80\]"):
+    assert [(remark.level, "keeps what the manifest lacks: spec.type." in remark.warning)
+            for remark in proposal.remarks] == [("unknown", True)]
+    with pytest.raises(ClusterFileError, match=r"also in another port. .* no record .*ports\[80/TCP\]"):
         preview(cluster, shop(ports=[{"name": "http", "port": 81}]))
-
-
-@pytest.mark.parametrize(("manager", "operation", "affinity"), [
-    ("flux", "Apply", "None"), ("helm", "Update", "None"), ("kubectl-create", "Update", "ClientIP")])
-def test_managed_fields_replace_the_annotation(preview, cluster, manager, operation, affinity):
-    owned = {"f:spec": {"f:sessionAffinity": {}, "f:selector": {},
-                        "f:ports": {'k:{"port":80,"protocol":"TCP"}': {".": {}, "f:name": {}, "f:port": {}}}}}
-    named(cluster)["metadata"].update(annotations={}, managedFields=[
-        {"manager": manager, "operation": operation, "fieldsV1": owned}])
-    spec = named(preview(cluster, shop(ports=[TCP, UDP])).after)["spec"]
-    assert (spec["type"], spec["sessionAffinity"]) == ("NodePort", affinity)
-    assert (80 in [port["port"] for port in spec["ports"]]) == (affinity == "ClientIP")
-
-
-def test_a_second_protocol_that_kubectl_loses_gets_a_note(preview):
-    proposal = preview(preview(BASE, shop(ports=[TCP])).after, shop(ports=[TCP, UDP]))
-    assert len(named(proposal.after)["spec"]["ports"]) == 1
-    assert "--server-side" in proposal.notes[0]
 
 
 def test_the_values_of_a_dry_run_become_placeholders(preview):
