@@ -53,28 +53,32 @@ class ComparedManifests(NamedTuple):
 
 def compare(head: list[Manifest], deleted: list[Manifest], base: list[Manifest], namespace: str) -> ComparedManifests:
     """Return the difference. ``deleted``: what is deleted first in any case. ``namespace``: of those that name none."""
-    previous = {_identity(manifest, namespace): manifest for manifest in base}
     # Of several manifests for one object, the last one stays.
-    final = {_identity(manifest, namespace): manifest for manifest in head}
-    replaced = {_identity(manifest, namespace) for manifest in deleted}
+    previous, final, replaced = (_by_identity(manifests, namespace) for manifests in (base, head, deleted))
+    for identity in replaced:
+        previous.pop(identity, None)
     missing = [manifest._replace(base=manifest.body) for identity, manifest in previous.items()
-               if identity not in final and identity not in replaced and not _is_test(manifest)]
-    equal = {identity for identity in final.keys() & previous.keys() - replaced
-             if _content(final[identity]) == _content(previous[identity])}
-    unchanged = [manifest for identity, manifest in final.items() if identity in equal]
-    sides = ComparedManifests([], [*deleted, *missing], unchanged, [])
+               if identity not in final and not _is_test(manifest)]
+    equal = {identity: manifest for identity, manifest in final.items()
+             if identity in previous and _content(manifest) == _content(previous[identity])}
+    sides = ComparedManifests([], [*deleted, *missing], list(equal.values()), [])
     for manifest in head:
         identity = _identity(manifest, namespace)
         if identity in equal:
             continue
-        earlier = None if identity in replaced else previous.get(identity)
-        if _is_test(manifest) and (earlier is None or _is_test(earlier)):
+        earlier = previous.get(identity)
+        if _is_test(manifest) and _is_test(earlier or manifest):
             sides.tests.append(manifest)
-            continue
-        sides.changed.append(manifest._replace(base=earlier.body if earlier else None))
-        if earlier:
+        elif earlier:
+            sides.changed.append(manifest._replace(base=earlier.body))
             previous[identity] = manifest
+        else:
+            sides.changed.append(manifest)
     return sides
+
+
+def _by_identity(manifests: list[Manifest], default_namespace: str) -> dict[_Identity, Manifest]:
+    return {_identity(manifest, default_namespace): manifest for manifest in manifests}
 
 
 def _identity(manifest: Manifest, default_namespace: str) -> _Identity:

@@ -97,8 +97,7 @@ def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: st
     if not SHORT_NAME.accepts(default):
         raise ClusterFileError(f"The namespace {short_repr(default)} is not {SHORT_NAME.description}")
     _check_base(base, applied)
-    head, removed, before = (_read(paths, may_be_empty) for paths, may_be_empty in (
-        (applied, bool(base)), (deleted, False), (base, True)))
+    head, removed, before = _read(applied, bool(base)), _read(deleted, False), _read(base, True)
     if base and not head.objects and not before.objects:
         raise no_manifest(", ".join(applied))
     refuse_patches([file for file, _item in (*head.objects, *removed.objects)])
@@ -106,7 +105,8 @@ def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: st
     if not base:
         notes += [f"{file} is not evaluated. To include it, preview the output of kustomize build"
                   for file in (*head.kustomizations, *removed.kustomizations)]
-    sides = compare(*(_manifests_in(content, default) for content in (head, removed, before)), default)
+    sides = compare(_manifests_in(head, default), _manifests_in(removed, default), _manifests_in(before, default),
+                    default)
     notes += [f"{manifest.key.title} is a test of Helm, which no release creates" for manifest in sides.tests]
     evaluated, others = _split(sides.changed, False)
     deletions, other_deletions = _split(sides.deleted, True)

@@ -55,17 +55,8 @@ def previous_manifests(manifest: Manifest, live: ApiObject) -> dict[Tool, Previo
     """
     if manifest.base is not None:
         return dict.fromkeys(Tool, PreviousManifest(manifest.base))
-    owners = _owners(live)
-    updaters = [owner for owner in owners if not owner.is_server_side]
-    helm = [owner for owner in updaters if _HELM_RELEASE in owner.annotations]
-    closest = _closest(owners, manifest.body)
-    # Controllers create objects of the other kinds, so their closest owner need not come from a manifest.
-    if manifest.key.kind == "Service" and closest and closest in updaters and LAST_APPLIED not in closest.annotations:
-        helm.append(closest)
-    by_tool = {Tool.KUBECTL: next((owner for owner in updaters if LAST_APPLIED in owner.annotations), None),
-               Tool.SERVER_SIDE: _closest([owner for owner in owners if owner.is_server_side], manifest.body),
-               Tool.HELM: next(iter(helm), None)}
-    records = {tool: PreviousManifest(owner.fields, is_owned=True) for tool, owner in by_tool.items() if owner}
+    records = {tool: PreviousManifest(owner.fields, is_owned=True)
+               for tool, owner in _owners_by_tool(manifest, _owners(live)).items() if owner}
     if recorded := last_applied(live):
         records[Tool.KUBECTL] = PreviousManifest(recorded)
     if not records:
@@ -77,10 +68,25 @@ def previous_manifests(manifest: Manifest, live: ApiObject) -> dict[Tool, Previo
 def fields_of_others(manifest: Manifest, live: ApiObject) -> list[ApiObject]:
     """Return what a server-side apply cannot remove, because others own it. It takes over from a client-side apply."""
     owners = _owners(live)
-    own = _closest([owner for owner in owners if owner.is_server_side], manifest.base or manifest.body)
+    own = _server_side_owner(owners, manifest.base or manifest.body)
     if own is None:
         return []
     return [owner.fields for owner in owners if owner is not own and LAST_APPLIED not in owner.annotations]
+
+
+def _owners_by_tool(manifest: Manifest, owners: list[_Owner]) -> dict[Tool, _Owner | None]:
+    updaters = [owner for owner in owners if not owner.is_server_side]
+    kubectl, helm = (next((owner for owner in updaters if annotation in owner.annotations), None)
+                     for annotation in (LAST_APPLIED, _HELM_RELEASE))
+    closest = _closest(owners, manifest.body)
+    # Controllers create objects of the other kinds, so their closest owner need not come from a manifest.
+    if helm is None and manifest.key.kind == "Service" and closest in updaters and closest is not kubectl:
+        helm = closest
+    return {Tool.KUBECTL: kubectl, Tool.SERVER_SIDE: _server_side_owner(owners, manifest.body), Tool.HELM: helm}
+
+
+def _server_side_owner(owners: list[_Owner], body: ApiObject) -> _Owner | None:
+    return _closest([owner for owner in owners if owner.is_server_side], body)
 
 
 def _owners(live: ApiObject) -> list[_Owner]:

@@ -24,10 +24,11 @@ def source_remarks(manifests: Manifests, store: ObjectStore) -> Iterator[Remark]
         key = manifest.key
         if manifest.base is None:
             continue
-        if key.kind == "Service" and key not in store.original(key.kind):
+        # A Pod ends by itself.
+        if key.kind != "Pod" and key not in store.original(key.kind):
             yield manifest.remark(RemarkLevel.UNKNOWN, "is in the base, but not among the cluster's objects",
-                                  f"{key.title} counts as new, so what its clients lose is unknown. Check the "
-                                  "namespace, and the age of the export")
+                                  f"{key.title} counts as new, so the effect of its change is unknown. Check the "
+                                  "namespace, and that the export is complete and recent")
         if HELM_HOOK in annotations_of(manifest.body) and HELM_HOOK not in annotations_of(manifest.base):
             yield manifest.remark(RemarkLevel.UNKNOWN, "becomes a hook",
                                   f"Helm deletes {key.title}, and creates it again only when the hook runs")
