@@ -9,6 +9,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 import yaml
@@ -29,6 +30,8 @@ _OBJECT_KEYS = frozenset(("apiVersion", "kind", "metadata", "spec"))
 _has_kind = re.compile(rb"""\bkind["']?\s*:""").search
 #: Go's and Jinja's templates, outside of comments.
 _template = re.compile(rb"(?m)^[^#\n]*?\{[{%]").search
+_split_documents = re.compile(rb"(?m)^(?=---\s)").split
+_has_anchor, _has_alias = re.compile(rb"&[\w-]").search, re.compile(rb"\*[\w-]").search
 _quoted = re.compile(r"""['"].*['"]""")
 
 
@@ -133,7 +136,7 @@ def _parse(file: str, data: bytes) -> list[Any]:
         with suppress(ClusterFileError):
             return parse_json(file, data, trusted=True)
     try:
-        return parse_yaml(data, last_key_wins=True)
+        return _yaml_documents(data)
     except MemoryError:
         raise ClusterFileError(f"{file} {NO_MEMORY}") from None
     except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
@@ -143,6 +146,21 @@ def _parse(file: str, data: bytes) -> list[Any]:
         raise ClusterFileError(f"{file} is not valid YAML: {problem}. Line {line} looks like a template. "
                                f"{RENDER_ADVICE}")
     raise ClusterFileError(f"{file} is not valid YAML or JSON: {problem}")
+
+
+def _yaml_documents(data: bytes) -> list[Any]:
+    """Return the documents in YAML. Those that the base and the head share are parsed once, so do not modify them."""
+    texts = _split_documents(data)
+    # The limit for aliases is one for the whole file, and so are the line numbers in errors.
+    if not any(_has_anchor(text) and _has_alias(text) for text in texts):
+        with suppress(yaml.YAMLError):
+            return [document for text in texts for document in _parse_text(text)]
+    return parse_yaml(data, last_key_wins=True)
+
+
+@lru_cache(maxsize=50_000)
+def _parse_text(text: bytes) -> list[Any]:
+    return parse_yaml(text, last_key_wins=True)
 
 
 def _without_content(error: Exception) -> str:

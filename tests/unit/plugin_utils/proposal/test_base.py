@@ -12,6 +12,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import manifest_sources
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.documents import read_documents
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
 from support.proposals import BASE, compared, manifest, named, proposed, shop
 
@@ -170,3 +171,17 @@ def test_a_kustomization_that_can_have_an_effect_is_open(tmp_path, old, new, hea
                      "head/kustomization.yaml": new, "head/a.yml": json.dumps(head)})
     remarks = read_manifests([str(tmp_path / "head")], [], base=[str(tmp_path / "base")]).remarks
     assert [remark.level for remark in remarks if "kustomize build" in remark.warning] == ["unknown"] * is_open
+
+
+@pytest.mark.parametrize("text", [
+    "a: |\n  one\n  ---\n---\nb: |+\n  two\n\n--- {c: 1}\n...\n---\r\nd: 1\r\n----: 2", "%YAML 1.1\n---\na: 1\n",
+    "a: &x [1]\nb: *x\n---\nc: 1\n"])
+def test_documents_that_are_parsed_one_by_one_are_those_of_the_file(tmp_path, text):
+    (tmp_path / "a.yml").write_text(text)
+    assert read_documents(str(tmp_path / "a.yml")) == list(yaml.safe_load_all(text))
+
+
+def test_an_error_has_the_line_in_the_file(tmp_path):
+    (tmp_path / "a.yml").write_text("a: 1\n---\nb: 1\n---\nc: d: e\n")
+    with pytest.raises(ClusterFileError, match="line 5"):
+        read_documents(str(tmp_path / "a.yml"))
