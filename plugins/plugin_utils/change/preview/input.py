@@ -77,6 +77,7 @@ class PreviewInput:
     def api_arguments(self) -> dict[str, Any]:
         """Return more arguments of ``read_api``. The Services of one namespace need only the Pods there."""
         namespaces = {manifest.key.namespace for manifest in (*self._manifests.applied, *self._manifests.deleted)}
+        namespaces |= self._manifests.workload_namespaces
         is_narrow = len(namespaces) == 1 and self._manifests.kinds <= SERVICE_KINDS
         # For Helm and server-side apply, only managedFields tells which fields the last manifest had.
         return {"extras": ListExtras("The endpoints and floating IPs of the manifests are",

@@ -29,6 +29,8 @@ class Manifest(NamedTuple):
     base: ApiObject | None = None
     #: Whether the namespace in ``key`` is not from the file.
     lacks_namespace: bool = False
+    #: The whole object, if ``body`` has only the evaluated fields. It can have secrets.
+    written: ApiObject | None = None
 
     def error(self, rejection: RejectedField, notes: Sequence[str] = ()) -> ClusterFileError:
         """Return the error that names file, object and field, for the caller to raise."""

@@ -15,9 +15,12 @@ from .allocation import family_name
 from .cluster_ips import families_of
 from .hints import ZONE_LABEL, add_hints, hint_mode, is_ready
 from .objects import ApiObject, ObjectKey, labels_of, spec_of
+from .templates import declared_ports
 
 MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 SLICE_CONTROLLER = "endpointslice-controller.k8s.io"
+#: It copies the Endpoints object of a Service without a selector.
+MIRRORING_CONTROLLER = "endpointslicemirroring-controller.k8s.io"
 _HEADLESS = "service.kubernetes.io/headless"
 #: Name, protocol, and the number or name of the port of the pod.
 _Port = tuple[str, str, Any]
@@ -43,10 +46,6 @@ class EndpointSource(NamedTuple):
         return cls(spec["selector"], ports, frozenset(families_of(spec)), bool(spec.get("publishNotReadyAddresses")),
                    hint_mode(service))
 
-    def selects(self, pod: ApiObject | None) -> bool:
-        """Return whether a Pod of the Service's namespace has the labels of the selector."""
-        return self.selector.items() <= labels_of(pod).items()
-
 
 def slice_labels(key: ObjectKey, service: ApiObject) -> dict[str, Any]:
     """Return the labels of the controller's slices. kube-proxy ignores slices with some labels of a Service."""
@@ -65,7 +64,7 @@ def computed_slices(key: ObjectKey, service: ApiObject, source: EndpointSource, 
         by_ports: dict[tuple[_Port, ...], list[ApiObject]] = {}
         for pod in selected:
             if addresses := [address for address in pod_addresses(pod) if family_name(address) == family]:
-                by_ports.setdefault(_ports(pod, source), []).append(_endpoint(pod, addresses, source, nodes))
+                by_ports.setdefault(resolved_ports(pod, source), []).append(_endpoint(pod, addresses, source, nodes))
         add_hints(source.hint_mode, [endpoint for group in by_ports.values() for endpoint in group], nodes.values())
         for number, (ports, endpoints) in enumerate(by_ports.items() or [((), [])]):
             slices.append({
@@ -94,14 +93,11 @@ def _can_be_endpoint(pod: ApiObject, source: EndpointSource, nodes: Mapping[str,
     return source.publishes_unready or not nodes or spec_of(pod).get("nodeName") in nodes
 
 
-def _ports(pod: ApiObject, source: EndpointSource) -> tuple[_Port, ...]:
+def resolved_ports(pod: ApiObject, source: EndpointSource) -> tuple[_Port, ...]:
     """Return the ports with their numbers in this pod. A named port that the pod lacks is left out."""
-    sidecars = [container for container in mappings_among(spec_of(pod).get("initContainers"))
-                if container.get("restartPolicy") == "Always"]
     numbers: dict[tuple[Any, str], Any] = {}
-    for container in (*mappings_among(spec_of(pod).get("containers")), *sidecars):
-        for port in mappings_among(container.get("ports")):
-            numbers.setdefault((port.get("name"), port.get("protocol") or "TCP"), port.get("containerPort"))
+    for port in declared_ports(pod):
+        numbers.setdefault((port.get("name"), port["protocol"]), port.get("containerPort"))
     resolved = [(name, protocol, numbers.get((target, protocol)) if isinstance(target, str) else target)
                 for name, protocol, target in source.ports]
     return tuple(sorted(port for port in resolved if port[2]))

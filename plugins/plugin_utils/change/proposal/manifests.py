@@ -24,6 +24,7 @@ from .kustomize import kustomization_remarks, refuse_patches
 from .objects import API_VERSIONS, NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, key_of, spec_of
 from .remarks import Remark
 from .schemas import SCHEMAS, SHORT_NAME
+from .templates import can_have_pods
 
 __all__ = ["PROXY_CONFIG", "Edit", "Manifest", "Manifests", "evaluated_part", "read_manifests"]
 
@@ -79,9 +80,14 @@ class Manifests:
         return frozenset(manifest.key.kind for manifest in (*self.applied, *self.deleted))
 
     @property
+    def workload_namespaces(self) -> set[str]:
+        """The namespaces in which workloads change."""
+        return {edit.key.namespace for edit in self.others if can_have_pods(edit.old, edit.new)}
+
+    @property
     def needs_pods(self) -> bool:
         """Whether the result can depend on Pods. A Service can keep a selector that its manifest lacks."""
-        return not self.kinds.isdisjoint(("Pod", "IPPool")) or any(
+        return bool(self.workload_namespaces) or not self.kinds.isdisjoint(("Pod", "IPPool")) or any(
             manifest.key.kind == "Service" and spec_of(manifest.body).get("type") != "ExternalName"
             for manifest in self.applied)
 
@@ -223,4 +229,4 @@ def _checked(manifest: Manifest, is_deleted: bool) -> Manifest:
     metadata = {name: value for name, value in body["metadata"].items() if name != "namespace"}
     if key.namespace:
         metadata["namespace"] = key.namespace
-    return manifest._replace(body=evaluated_part(key.kind, {**body, "metadata": metadata}))
+    return manifest._replace(body=evaluated_part(key.kind, {**body, "metadata": metadata}), written=body)

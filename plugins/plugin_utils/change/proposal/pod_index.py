@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from typing import Any
 
-from .endpoints import EndpointSource
 from .objects import ApiObject, ObjectKey, labels_of
 
 
@@ -24,11 +24,11 @@ class PodIndex:
         """Return all Pods of a namespace."""
         return self._by_namespace[namespace]
 
-    def selected(self, service: ObjectKey, source: EndpointSource) -> list[ApiObject]:
-        """Return the Pods that a Service selects."""
-        candidates = min((self._by_value(service.namespace, label).get(str(value), [])
-                          for label, value in source.selector.items()), key=len)
-        return list(filter(source.selects, candidates))
+    def matching(self, namespace: str, selector: dict[str, Any]) -> list[ApiObject]:
+        """Return the Pods with the labels of a selector; none if it is empty."""
+        candidates = min((self._by_value(namespace, label).get(str(value), []) for label, value in selector.items()),
+                         key=len, default=[])
+        return [pod for pod in candidates if selector.items() <= labels_of(pod).items()]
 
     def _by_value(self, namespace: str, label: str) -> dict[str, list[ApiObject]]:
         if (namespace, label) not in self._by_label:

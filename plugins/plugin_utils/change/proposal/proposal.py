@@ -16,15 +16,14 @@ from ....module_utils.cluster.kinds import CALICO_KINDS, kinds_read, markers
 from ....module_utils.cluster.lenient import mapping_in, value_at
 from .allocation import Allocator
 from .apply import claimed_values, content_of, kept_fields, requested_objects
+from .controllers import Controllers
 from .endpoints import MANAGED_BY, SLICE_CONTROLLER
 from .hints import ZONE_LABEL
 from .manifests import Edit, Manifest, Manifests, read_manifests
-from .new_pods import with_addresses
 from .objects import NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, annotations_of, is_calico_kind, labels_of
 from .other_kinds import stored_object
 from .remarks import Remark, RemarkLevel
 from .services import stored_service
-from .slice_controller import SliceController
 from .sources import source_remarks
 from .store import ObjectStore, service_of
 from .tools import Tool
@@ -112,8 +111,7 @@ class _Proposer:
         self._notes = list(manifests.notes)
         self._edits = list(manifests.others)
         self._remarks = [*manifests.remarks, *source_remarks(manifests, self._store)]
-        self._controller = SliceController(self._store, "Pod" in self._kinds_read, self._notes)
-        self._pod_placeholders: dict[str, str] = {}
+        self._controllers = Controllers(self._store, "Pod" in self._kinds_read, self._remarks, self._notes)
         self._changes: list[ProposedChange] = []
         #: The file that has applied each object.
         self._files: dict[ObjectKey, str] = {}
@@ -130,15 +128,16 @@ class _Proposer:
                 if self._chosen or manifest.key not in self.disputed:
                     raise manifest.error(rejection, self.explanations(manifest)) from None
                 self.rejections[manifest.key] = rejection
-        self._update_slices()
+        self._run_controllers()
         after = self._store.with_replacements(self._store.replaced)
         # A kind whose last object is deleted is empty, not unknown.
         after += markers(kind for kind in {key.kind for key in self._store.replaced}
                          if self._store.original(kind) and not self._store.current(kind))
-        placeholders = self._allocator.placeholders if "Service" in self._manifests.kinds else {}
-        before = self._store.with_replacements(self._controller.baseline)
+        placeholders = {**(self._allocator.placeholders if "Service" in self._manifests.kinds else {}),
+                        **self._controllers.new_pods.placeholders}
+        before = self._store.with_replacements(self._controllers.slices.baseline)
         not_evaluated = [f"{edit.key.title} ({edit.file})" for edit in self._edits if not edit.is_evaluated]
-        return Proposal(before, after, self._changes, {**placeholders, **self._pod_placeholders}, not_evaluated,
+        return Proposal(before, after, self._changes, placeholders, not_evaluated,
                         list(dict.fromkeys(self._notes)), list(dict.fromkeys(self._remarks)))
 
     def explanations(self, manifest: Manifest) -> list[str]:
@@ -173,7 +172,7 @@ class _Proposer:
             item = self._store.get(deleted)
             if item and deleted.kind == "Service":
                 self._allocator.release(item, None)
-                self._controller.remove_slices(deleted, item)
+                self._controllers.slices.remove_slices(deleted, item)
             self._store.replaced[deleted] = None
             self._deleted.add(deleted)
         self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, None, is_evaluated=True))
@@ -188,10 +187,12 @@ class _Proposer:
         else:
             stored = stored_object(manifest, requested, live, self._notes)
         if live is None and not self._can_create(manifest):
-            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, manifest.base, manifest.body))
+            # A new Pod is a workload, of which the ports count, too.
+            bodies = (None, manifest.written) if key.kind == "Pod" else (manifest.base, manifest.body)
+            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, *bodies))
             return
         if live is None and key.kind == "Pod":
-            stored = with_addresses(key, stored, self._store, self._pod_placeholders, self._notes)
+            stored = self._controllers.new_pods.with_floating_ips(key, stored, manifest.written)
         if live is None and is_calico_kind(key.kind):
             stored = {**stored, "apiVersion": self._calico_version or stored["apiVersion"]}
         if key in self._files:
@@ -247,7 +248,7 @@ class _Proposer:
         if key.kind == "Node" and new is None:
             self._notes.append(f"The pods of {key.title} are deleted with it. That effect is not shown")
         if key.kind == "Node" and labels_of(old).get(ZONE_LABEL) != labels_of(new).get(ZONE_LABEL):
-            services = self._controller.services_with_hints()
+            services = self._controllers.slices.services_with_hints()
             if services:
                 self._notes.append(f"The zone of {key.title} changes. The hints of its endpoints follow only when "
                                    "their Services or pods change, so that effect is not shown")
@@ -257,18 +258,19 @@ class _Proposer:
     def _record(self, manifest: Manifest, action: ChangeAction, services: list[ObjectKey]) -> None:
         self._changes.append(ProposedChange(*manifest.key, manifest.file, action, _names(services)))
 
-    def _update_slices(self) -> None:
-        """Let the slices follow the final Services and Pods."""
-        files = {key: file for key, file in self._files.items() if key.kind == "Service"}
-        must_compute = set(self._deleted)
-        for index, change in enumerate(self._changes):
-            if change.kind == "Pod" and change.action != ChangeAction.UNCHANGED:
-                services = self._controller.services_of_pod(ObjectKey(change.kind, change.namespace, change.name))
-                self._changes[index] = change._replace(services=_names(services))
-                must_compute.update(services)
-                files = {**dict.fromkeys(services, change.file), **files}
-        for key, file in files.items():
-            self._controller.update(key, file, key in must_compute)
+    def _run_controllers(self) -> None:
+        """Let the Pods follow the workloads, and the slices the final Services, Pods and Endpoints objects."""
+        effects = self._controllers.run(self._edits, self._manifests.unchanged, self._files, self._deleted)
+        followed = {id(effect.edit) for effect in effects}
+        self._edits = [edit._replace(is_evaluated=True) if id(edit) in followed else edit for edit in self._edits]
+        services = {effect.edit.key: _names(effect.services) for effect in effects}
+        self._changes = [change._replace(services=services.get(ObjectKey(*change[:3]), change.services))
+                         for change in self._changes]
+        for edit, is_new, its_services in effects:
+            if not edit.is_evaluated:
+                action = ChangeAction.CREATED if is_new else ChangeAction.CHANGED
+                self._changes.append(ProposedChange(*edit.key, edit.file, action if edit.new else ChangeAction.DELETED,
+                                                    _names(its_services)))
 
 
 def _names(services: list[ObjectKey]) -> tuple[str, ...]:

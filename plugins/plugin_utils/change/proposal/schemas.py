@@ -17,6 +17,7 @@ from .field_types import (
     CIDR,
     FLAG,
     PRIVATE_TEXT,
+    REACHABLE_ADDRESS,
     TEXT,
     SomeFields,
     TextMap,
@@ -62,7 +63,7 @@ _SERVICE_SPEC = {
                                     _PORT_NAME)}],
     "clusterIP": _CLUSTER_IP, "clusterIPs": [_CLUSTER_IP], "ipFamilies": [matching("IPv4 or IPv6", "IPv[46]")],
     "ipFamilyPolicy": one_of("SingleStack", "PreferDualStack", "RequireDualStack"),
-    "externalIPs": [ADDRESS], "externalName": TEXT,
+    "externalIPs": [ADDRESS], "externalName": matching("a host name", rf"(?:{_DOMAIN}\.?)?"),
     "sessionAffinity": one_of("None", "ClientIP"),
     "sessionAffinityConfig": {"clientIP": {"timeoutSeconds": integer(-2 ** 31, 2 ** 31 - 1)}},
     "internalTrafficPolicy": _POLICY, "externalTrafficPolicy": _POLICY, "healthCheckNodePort": _OPTIONAL_PORT,
@@ -85,6 +86,17 @@ _FELIX_SPEC = SomeFields({
     "iptablesBackend": matching("one of Auto, Legacy, NFT", "(?i)auto|legacy|nft|"),
     "floatingIPs": one_of("Enabled", "Disabled"), "nftablesMode": one_of("Enabled", "Disabled", "Auto"),
     "natOutgoingExclusions": one_of("IPPoolsOnly", "IPPoolsAndHostIPs")})
+_COUNT = integer(0, 2 ** 31 - 1)
+_CONTAINERS = [SomeFields(name=TEXT, ports=[SomeFields(name=_PORT_NAME._replace(description="a name of a port"),
+                                                       containerPort=_PORT, protocol=_PROTOCOL,
+                                                       hostPort=_OPTIONAL_PORT, hostIP=TEXT)])]
+#: What is read of any workload, and of its template.
+WORKLOAD_SPEC = SomeFields(replicas=_COUNT, ordinals=SomeFields(start=_COUNT))
+POD_TEMPLATE = SomeFields(metadata=SomeFields(labels=_LABELS), spec=SomeFields(
+    containers=_CONTAINERS, initContainers=_CONTAINERS, hostNetwork=FLAG, nodeName=TEXT, nodeSelector=_LABELS))
+_ADDRESSES = [{"ip": REACHABLE_ADDRESS, "nodeName": _NAME, "hostname": SHORT_NAME, "targetRef": ANY}]
+_SLICE_PORTS = [{"name": _OPTIONAL_NAME, "port": _OPTIONAL_PORT, "protocol": _PROTOCOL, "appProtocol": TEXT}]
+ENDPOINTS = {**_OBJECT, "subsets": [{"addresses": _ADDRESSES, "notReadyAddresses": _ADDRESSES, "ports": _SLICE_PORTS}]}
 
 
 def _with_spec(spec: dict[str, Any]) -> dict[str, Any]:
@@ -94,8 +106,7 @@ def _with_spec(spec: dict[str, Any]) -> dict[str, Any]:
 SCHEMAS: dict[str, dict[str, Any]] = {
     "Service": {**_with_spec(_SERVICE_SPEC), "metadata": {**_METADATA, "name": SHORT_NAME}},
     "EndpointSlice": {**_OBJECT, "addressType": one_of("IPv4", "IPv6", "FQDN"), "endpoints": [_ENDPOINT],
-                      "ports": [{"name": _OPTIONAL_NAME, "port": _OPTIONAL_PORT, "protocol": _PROTOCOL,
-                                 "appProtocol": TEXT}]},
+                      "ports": _SLICE_PORTS},
     "Node": _with_spec(SomeFields(podCIDR=either(CIDR.description, CIDR, one_of()), podCIDRs=[CIDR])),
     "Pod": _with_spec(SomeFields(nodeName=TEXT, hostNetwork=FLAG)),
     "ConfigMap": {**_OBJECT, "data": SomeFields({PROXY_CONFIG_KEY: PRIVATE_TEXT}), "binaryData": ANY, "immutable": ANY},

@@ -7,17 +7,25 @@ from __future__ import annotations
 
 from collections import defaultdict
 from functools import cached_property
+from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from .endpoints import MANAGED_BY, SLICE_CONTROLLER, EndpointSource, computed_slices, slice_labels
-from .hints import AUTOMATIC, observed_hint_mode
+from .endpoints import (
+    MANAGED_BY,
+    MIRRORING_CONTROLLER,
+    SLICE_CONTROLLER,
+    EndpointSource,
+    computed_slices,
+    pod_addresses,
+    slice_labels,
+)
+from .hints import AUTOMATIC, is_ready, observed_hint_mode
 from .objects import ApiObject, ObjectKey, labels_of, spec_of
 from .pod_index import PodIndex
-from .store import ObjectStore, service_of
+from .store import ObjectStore, slices_by_service
+from .templates import declared_ports, is_transient
 
-#: It copies the Endpoints object of a Service without a selector.
-_MIRRORING_CONTROLLER = "endpointslicemirroring-controller.k8s.io"
 EXPORT_PODS = ("Export the objects with all Pods: kubectl get nodes,services,endpointslices,pods -A -o json. If the "
                "API is the source, its user needs the verb list for the resource pods")
 
@@ -31,13 +39,39 @@ class SliceController:
         #: new slices come from the Pods, the old ones must come from the same Pods.
         self.baseline: dict[ObjectKey, ApiObject | None] = {}
 
-    def services_of_pod(self, key: ObjectKey) -> list[ObjectKey]:
-        """Return the Services that a running Pod joins or leaves because of its new labels or its deletion."""
-        old, new = self._store.original("Pod").get(key), self._store.get(key)
-        if old is None:
-            return []
-        return [service for service, source in self._sources[key.namespace]
-                if source.selects(old) != source.selects(new)]
+    def services_of_pod(self, namespace: str, old: ApiObject | None, new: ApiObject | None) -> list[ObjectKey]:
+        """Return the Services that a Pod joins or leaves, or in which it gets other ports or addresses."""
+        before, after = (set(self.services_selecting(namespace, labels_of(pod))) for pod in (old, new))
+        return sorted(before ^ after if old and new and _sockets(old) == _sockets(new) else before | after)
+
+    def services_selecting(self, namespace: str, labels: dict[str, Any]) -> list[ObjectKey]:
+        """Return the Services that select a Pod with these labels."""
+        return [service for name, value in labels.items()
+                for service, selector in self._selectors.get((namespace, name, str(value)), ())
+                if selector.items() <= labels.items()]
+
+    def has_pods(self, namespace: str) -> bool:
+        """Return whether the input has the Pods of a namespace. A snapshot has only a part of a few Pods."""
+        if pods := self.old_pods.in_namespace(namespace):
+            return any(labels_of(pod) or "containers" in spec_of(pod) for pod in pods)
+        return self._has_pods and namespace not in self._namespaces_with_endpoints
+
+    def selected_pods(self, key: ObjectKey, source: EndpointSource) -> list[ApiObject]:
+        """Return the final Pods of a Service. Those of a Job cannot replace the others, because they end."""
+        pods = self._new_pods.matching(key.namespace, source.selector)
+        lasting = [pod for pod in pods if not is_transient(pod)]
+        if len(lasting) == len(pods) or any(map(is_ready, lasting)):
+            return pods
+        old_selector = spec_of(self._store.original("Service").get(key)).get("selector") or {}
+        return pods if all(map(is_transient, self.old_pods.matching(key.namespace, old_selector))) else lasting
+
+    def is_mirrored(self, key: ObjectKey) -> bool:
+        """Return whether a Service still has the cluster's copies of its Endpoints object."""
+        return any(map(self._store.get, self._managed(key, MIRRORING_CONTROLLER)))
+
+    def mirror(self, key: ObjectKey, slices: list[ApiObject]) -> None:
+        """Replace the slices that are copies of the Endpoints object of a Service."""
+        self._store.replaced.update({**dict.fromkeys(self._managed(key, MIRRORING_CONTROLLER)), **_by_key(slices)})
 
     def services_with_hints(self) -> list[ObjectKey]:
         """Return the Services whose rules depend on the zone of a node."""
@@ -49,7 +83,7 @@ class SliceController:
         for slice_key, item in self._slices.get(key, {}).items():
             owners = mappings_among(value_at(item, "metadata", "ownerReferences"))
             is_owned = any(owner.get("uid") and owner["uid"] == service["metadata"].get("uid") for owner in owners)
-            if is_owned or labels_of(item).get(MANAGED_BY) in (SLICE_CONTROLLER, _MIRRORING_CONTROLLER):
+            if is_owned or labels_of(item).get(MANAGED_BY) in (SLICE_CONTROLLER, MIRRORING_CONTROLLER):
                 self._store.replaced[slice_key] = None
 
     def update(self, key: ObjectKey, file: str, must_compute: bool) -> None:
@@ -74,11 +108,12 @@ class SliceController:
             return
         self._check_pods(key, file)
         if old and old_source and managed:
-            slices = computed_slices(key, old, old_source, self._old_pods.selected(key, old_source), self._old_nodes)
+            pods = self.old_pods.matching(key.namespace, old_source.selector)
+            slices = computed_slices(key, old, old_source, pods, self._old_nodes)
             self.baseline.update({**dict.fromkeys(managed), **_by_key(slices)})
-        pods = self._new_pods.selected(key, source)
+        pods = self.selected_pods(key, source)
         slices = computed_slices(key, new, source, pods, self._new_nodes)
-        self._store.replaced.update({**dict.fromkeys([*managed, *self._managed(key, _MIRRORING_CONTROLLER)]),
+        self._store.replaced.update({**dict.fromkeys([*managed, *self._managed(key, MIRRORING_CONTROLLER)]),
                                      **_by_key(slices)})
         self._add_notes(key, source, pods)
 
@@ -102,24 +137,14 @@ class SliceController:
                 if labels_of(item).get(MANAGED_BY) == controller}
 
     def _check_pods(self, key: ObjectKey, file: str) -> None:
-        """Raise an error unless the input has the Pods of a namespace. A snapshot has only a part of a few Pods."""
-        pods = self._old_pods.in_namespace(key.namespace)
-        if pods:
-            is_complete = any(labels_of(pod) or "containers" in spec_of(pod) for pod in pods)
-        else:
-            is_complete = self._has_pods and key.namespace not in self._namespaces_with_endpoints
-        if not is_complete:
+        if not self.has_pods(key.namespace):
             raise ClusterFileError(f"{file}: the endpoints of {key.title} follow from the Pods of its namespace, "
                                    f"which the cluster's objects do not include. {EXPORT_PODS}")
 
     @cached_property
     def _slices(self) -> dict[ObjectKey, dict[ObjectKey, ApiObject]]:
         """The cluster's slices by Service."""
-        slices: dict[ObjectKey, dict[ObjectKey, ApiObject]] = {}
-        for key, item in self._store.original("EndpointSlice").items():
-            if service := service_of(key, item):
-                slices.setdefault(service, {})[key] = item
-        return slices
+        return slices_by_service(self._store.original("EndpointSlice"))
 
     @cached_property
     def _namespaces_with_endpoints(self) -> set[str]:
@@ -127,25 +152,25 @@ class SliceController:
                 if item.get("endpoints") and labels_of(item).get(MANAGED_BY) == SLICE_CONTROLLER}
 
     @cached_property
-    def _sources(self) -> dict[str, list[tuple[ObjectKey, EndpointSource]]]:
-        """The Services with a selector, by namespace."""
-        sources = defaultdict(list)
+    def _selectors(self) -> dict[tuple[str, str, str], list[tuple[ObjectKey, dict[str, Any]]]]:
+        """The Services with their selectors, by namespace and the name and value of one label that they select."""
+        selectors = defaultdict(list)
         for key, service in self._store.current("Service").items():
             if source := EndpointSource.of(service):
-                sources[key.namespace].append((key, source))
-        return sources
+                name, value = next(iter(source.selector.items()))
+                selectors[key.namespace, name, str(value)].append((key, source.selector))
+        return selectors
 
     @cached_property
-    def _old_pods(self) -> PodIndex:
+    def old_pods(self) -> PodIndex:
+        """The Pods that the cluster has."""
         return PodIndex(self._store.original("Pod"))
 
     @cached_property
     def _new_pods(self) -> PodIndex:
-        """The Pods that run now and are not deleted, with their new labels."""
         if not any(key.kind == "Pod" for key in self._store.replaced):
-            return self._old_pods
-        running = self._store.original("Pod")
-        return PodIndex({key: pod for key, pod in self._store.current("Pod").items() if key in running})
+            return self.old_pods
+        return PodIndex(self._store.current("Pod"))
 
     @cached_property
     def _old_nodes(self) -> dict[str, ApiObject]:
@@ -154,6 +179,11 @@ class SliceController:
     @cached_property
     def _new_nodes(self) -> dict[str, ApiObject]:
         return {key.name: node for key, node in self._store.current("Node").items()}
+
+
+def _sockets(pod: ApiObject) -> tuple[list[str], list[tuple[Any, ...]]]:
+    return list(pod_addresses(pod)), [(port.get("name") or "", port.get("containerPort"), port["protocol"])
+                                      for port in declared_ports(pod)]
 
 
 def _by_key(slices: list[ApiObject]) -> dict[ObjectKey, ApiObject]:

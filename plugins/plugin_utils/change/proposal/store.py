@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.cluster.kept_fields import SERVICE_LABEL
@@ -48,3 +49,12 @@ def service_of(key: ObjectKey, endpoint_slice: ApiObject | None) -> ObjectKey | 
     """Return the Service that the label of an EndpointSlice names."""
     name = labels_of(endpoint_slice).get(SERVICE_LABEL)
     return ObjectKey("Service", key.namespace, str(name)) if name else None
+
+
+def slices_by_service(slices: Mapping[ObjectKey, ApiObject | None]) -> dict[ObjectKey, dict[ObjectKey, ApiObject]]:
+    """Return EndpointSlices by their Service."""
+    by_service: dict[ObjectKey, dict[ObjectKey, ApiObject]] = {}
+    for key, item in slices.items():
+        if item and (service := service_of(key, item)):
+            by_service.setdefault(service, {})[key] = item
+    return by_service

@@ -90,7 +90,8 @@ def test_an_empty_value_of_the_selector_matches_no_pod(preview):
     changed, created = preview(preview(BASE, shop()).after, empty), preview(BASE, empty)
     assert targets(changed.after) == targets(created.after) == []
     assert warnings(changed, "loss") == [f"With {SERVER_SIDE}, clients of Service default/shop fail on port 80/TCP"]
-    assert warnings(created, "loss") == [] and f"With Helm 3 or {SERVER_SIDE}, ports" in warnings(created, "warning")[0]
+    assert warnings(created, "loss") == []
+    assert f"With Helm 3 or {SERVER_SIDE}, ports" in warnings(created, "warning")[-1]
 
 
 @pytest.mark.parametrize(("tool", "newer"), [
