@@ -16,7 +16,7 @@ from .hints import is_ready
 from .objects import ApiObject, ObjectKey, spec_of
 from .remarks import Remark, RemarkLevel
 from .slice_controller import SliceController
-from .templates import declared_ports
+from .templates import Workload, declared_ports
 from .workload_remarks import obstacle
 from .workloads import WorkloadChange
 
@@ -126,10 +126,16 @@ class ServiceReview:
         if not ports:
             return
         text, clients = "it changes together with its pods", f"clients of {self._key.full_name} fail{_for(ports)}"
-        if reason := next(filter(None, map(obstacle, self._workloads)), ""):
-            yield self._remark(RemarkLevel.LOSS, text, f"{clients}, because {reason}")
+        reasons = [obstacle(change) for change in self._workloads if self._gets_pods_from(change.new)]
+        if reasons and all(reasons):
+            yield self._remark(RemarkLevel.LOSS, text, f"{clients}, because {reasons[0]}")
         else:
             yield self._remark(RemarkLevel.WARNING, text, f"{clients} during the rollout, until a new pod is ready")
+
+    def _gets_pods_from(self, workload: Workload | None) -> bool:
+        if workload is None or workload.is_job or workload.replicas == 0:
+            return False
+        return self._key in self._controller.services_selecting(self._key.namespace, workload.labels)
 
     def _remark(self, level: RemarkLevel, text: str, warning: str) -> Remark:
         return Remark(level, text, warning, self._key, self._file, (self._key.full_name,))

@@ -6,15 +6,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
-from ....module_utils.cluster.lenient import value_at
+from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.messages import first_names
+from .merge import merge_ports_by_number
 from .objects import ApiObject, ObjectKey, annotations_of, labels_of, spec_of
 from .remarks import Remark, RemarkLevel
 from .slice_controller import SliceController
 from .store import ObjectStore
 from .templates import Workload, declared_ports
+from .tools import Tool, tool_names
 from .workloads import WorkloadChange
 
 #: The annotations that Calico and Multus read.
@@ -36,6 +39,7 @@ def workload_remarks(changes: Sequence[WorkloadChange], store: ObjectStore,
             services = list(filter(store.original("Service").get, services))
             findings += _of_placement(change, change.new, deleted, _with_policy_local(services, store))
             findings += _of_update(change, change.new, services)
+            yield from _of_confused_ports(change, change.new, store, slices)
         for level, text, warning in findings:
             yield Remark(level, text, warning, change.edit.key, change.edit.file)
 
@@ -47,7 +51,8 @@ def obstacle(change: WorkloadChange) -> str:
         return ""
     if _has_other_selector(change, new):
         return f"the API server rejects the new selector of {title}, so its old pods stay unless it is deleted first"
-    if new.spec.get("paused") is True or value_at(new.spec, "updateStrategy", "type") == "OnDelete":
+    is_manual = new.spec.get("paused") is True or value_at(new.spec, "updateStrategy", "type") == "OnDelete"
+    if is_manual or change.edit.key.kind in ("ReplicaSet", "ReplicationController"):
         return f"{title} does not replace its pods by itself"
     return ""
 
@@ -59,7 +64,7 @@ def _has_other_selector(change: WorkloadChange, new: Workload) -> bool:
     if not new.is_built_in or not change.old_pods:
         return False
     if change.old:
-        return change.old.selector != new.selector
+        return change.old.spec.get("selector") != new.spec.get("selector")
     return not any(new.selector.items() <= labels_of(pod).items() for pod in change.old_pods.values())
 
 
@@ -70,6 +75,33 @@ def _of_update(change: WorkloadChange, new: Workload, services: list[ObjectKey])
     if services and change.old_pods and is_replaced and value_at(new.spec, "strategy", "type") == "Recreate":
         yield (RemarkLevel.WARNING, "all its pods end before new ones start (strategy Recreate)",
                f"they do not serve {_names(services)} during the rollout")
+
+
+def _of_confused_ports(change: WorkloadChange, new: Workload, store: ObjectStore,
+                       slices: SliceController) -> Iterator[Remark]:
+    """Report the named target ports that a container lacks after a merge that tells ports apart only by number."""
+    old = _old_template(change)
+    missing = {name for container in mappings_among(spec_of(new.template).get("containers"))
+               for previous in mappings_among(spec_of(old).get("containers"))
+               if previous.get("name") == container.get("name") for name in _unmerged_ports(previous, container)}
+    working = {(port.get("name"), port["protocol"]) for port in declared_ports(old)}
+    for key in slices.services_selecting(change.edit.key.namespace, new.labels) if missing else ():
+        for port in mappings_among(spec_of(store.get(key)).get("ports")):
+            if (target := (port.get("targetPort"), port.get("protocol") or "TCP")) in missing:
+                yield Remark(RemarkLevel.LOSS if target in working else RemarkLevel.WARNING,
+                             "a container has two ports with one number",
+                             f"With {tool_names([Tool.KUBECTL, Tool.HELM])}, the pods lack the target port {target[0]} "
+                             f"of {key.full_name}, because ports with the same number are confused",
+                             change.edit.key, change.edit.file, (key.full_name,))
+
+
+def _unmerged_ports(previous: ApiObject, container: ApiObject) -> set[tuple[Any, str]]:
+    """Return the name and protocol of the ports of a container that such a merge loses."""
+    old, new = ([{"protocol": "TCP", **port, "port": port.get("containerPort")}
+                 for port in mappings_among(item.get("ports"))] for item in (previous, container))
+    wanted, merged = ({(port["name"], port["protocol"]) for port in ports if port.get("name") and port.get("protocol")}
+                      for ports in (new, merge_ports_by_number(old, new, old)))
+    return wanted - merged
 
 
 def _of_placement(change: WorkloadChange, new: Workload, deleted: list[Workload],

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import cached_property
 from typing import NamedTuple
 
@@ -62,10 +63,13 @@ class WorkloadController:
     def _follow(self, edit: Edit) -> WorkloadChange | None:
         try:
             new = self._checked(self._workload(edit.key, edit.new, 1))
-            old = None if edit.key in self._deleted else self._checked(self._workload(edit.key, edit.old, 0))
         except RejectedField as rejection:
             self._unknown(edit, str(rejection))
             return None
+        old = None
+        # A mistake in the base has never reached the cluster.
+        with suppress(RejectedField):
+            old = None if edit.key in self._deleted else self._checked(self._workload(edit.key, edit.old, 0))
         if new is None and edit.new is not None:
             if old or (can_have_pods(None, edit.new) and self._ownership.pods_of(edit.key, None, False)):
                 self._unknown(edit, "its manifest has no pod template")

@@ -107,6 +107,13 @@ CASES = {
                        [8080] * 2, []),
     "policy Local without a DaemonSet": ([LOCAL, workload("DaemonSet")], [LOCAL, workload(replicas=3)], [8080] * 3,
                                          ["unknown: its pods can get other nodes"]),
+    "mistake in the base": ([SERVICE, workload(labels={**LABELS, "version": 1})], [SERVICE], [], []),
+    "ReplicaSet": ([SERVICE, workload("ReplicaSet")], [service(selector=LAYER), workload("ReplicaSet", labels=LAYER)],
+                   [8080] * 2, ["loss: it changes together"]),
+    "ReplicaSet beside a new workload": (
+        [SERVICE, workload("ReplicaSet")],
+        [service(selector=LAYER), workload("ReplicaSet", labels=LAYER), workload(name="next", labels=LAYER)],
+        [8080] * 4, ["during the rollout"]),
     "invalid template": ([SERVICE, PODS], [SERVICE, workload(replicas="${COUNT}")], [8080] * 2,
                          ["unknown: spec.replicas: '${COUNT}' is not an integer"]),
 }
@@ -119,6 +126,21 @@ def test_endpoints_and_remarks(change, name):
     assert ports(proposal) == expected_ports
     assert len(remarks(proposal)) == len(expected_remarks), remarks(proposal)
     assert all(part in text for part, text in zip(expected_remarks, remarks(proposal))), remarks(proposal)
+
+
+def test_a_second_protocol_of_a_container_depends_on_the_tool(change):
+    def dns(*protocols):
+        return workload(pod={"containers": [{"name": "main", "ports": [
+            {"name": name, "containerPort": 53, "protocol": protocol} for name, protocol in protocols]}]})
+
+    tcp, udp = ("http", "TCP"), ("dns", "UDP")
+    second = manifest("Service", "dns", spec={"selector": LABELS,
+                                              "ports": [{"port": 53, "protocol": "UDP", "targetPort": "dns"}]})
+    (text,) = remarks(change([SERVICE, dns(tcp)], [SERVICE, second, dns(tcp, udp)]))
+    assert text.startswith("warning") and "kubectl apply or Helm 3, the pods lack the target port dns" in text
+    assert remarks(change([SERVICE, dns(tcp, udp)], [SERVICE, dns(tcp)]))[0].startswith("loss")
+    assert remarks(change([SERVICE, dns(tcp, udp)], [SERVICE, second, workload(
+        image="app:2", pod=dns(tcp, udp)["spec"]["template"]["spec"], replicas=3)])) == []
 
 
 def test_a_deleted_headless_service_is_a_loss(change):
@@ -263,4 +285,4 @@ def test_the_result_is_that_of_a_cluster_that_runs_the_head(change, seed):
         result, expected = ([(family, port) for family, _node, port in endpoints(items, name)]
                             for items in (proposal.after, export(*head, *others)))
         assert result == expected, name
-    assert [text for text in remarks(proposal) if "during the rollout" not in text] == []
+    assert [text for text in remarks(proposal) if "changes together" not in text] == []
