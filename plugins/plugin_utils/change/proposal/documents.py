@@ -35,6 +35,13 @@ _has_anchor, _has_alias = re.compile(rb"&[\w-]").search, re.compile(rb"\*[\w-]")
 _quoted = re.compile(r"""['"].*['"]""")
 
 
+class BrokenDocument(NamedTuple):
+    """A document that is meant as an object, and lacks an identity."""
+
+    content: Any
+    error: str
+
+
 class PathContent(NamedTuple):
     """What a file or a directory has."""
 
@@ -43,6 +50,15 @@ class PathContent(NamedTuple):
     kustomizations: list[str]
     #: What was skipped.
     notes: list[str]
+    broken: list[BrokenDocument]
+
+    def add(self, file: str, documents: list[ApiObject | BrokenDocument]) -> None:
+        """Add the documents of a file."""
+        for document in documents:
+            if isinstance(document, BrokenDocument):
+                self.broken.append(document)
+            else:
+                self.objects.append((file, document))
 
 
 def read_path(path: str, may_be_empty: bool = False) -> PathContent:
@@ -52,7 +68,7 @@ def read_path(path: str, may_be_empty: bool = False) -> PathContent:
     content, which can be the error of a command.
     """
     is_directory = os.path.isdir(path)
-    content = PathContent([], [], [])
+    content = PathContent([], [], [], [])
     skipped = []
     for file in _entries(path) if is_directory else [path]:
         in_file = []
@@ -63,8 +79,8 @@ def read_path(path: str, may_be_empty: bool = False) -> PathContent:
             in_file = _objects_in(file, is_directory, content.notes)
         if not in_file and is_directory:
             skipped.append(os.path.relpath(file, path))
-        content.objects.extend((file, item) for item in in_file)
-    if not content.objects:
+        content.add(file, in_file)
+    if not content.objects and not content.broken:
         if content.kustomizations or not may_be_empty:
             raise no_manifest(path)
         content.notes.append(f"{path} has no manifest, so it counts as empty")
@@ -111,7 +127,7 @@ def _read(file: str) -> bytes:
         raise ClusterFileError(f"{file} {error}") from None
 
 
-def _objects_in(file: str, may_be_other: bool, notes: list[str]) -> list[ApiObject]:
+def _objects_in(file: str, may_be_other: bool, notes: list[str]) -> list[ApiObject | BrokenDocument]:
     """Return the objects in a file. ``may_be_other``: it need not be valid unless it mentions a kind."""
     data = _read(file)
     if may_be_other and not _has_kind(data) and b"apiVersion" not in data:
@@ -121,7 +137,7 @@ def _objects_in(file: str, may_be_other: bool, notes: list[str]) -> list[ApiObje
         if documents and not may_be_other:
             raise no_manifest(file)
         return []
-    objects: list[ApiObject] = []
+    objects: list[ApiObject | BrokenDocument] = []
     for number, document in enumerate(documents, 1):
         if _resembles_object(document) or (isinstance(document, dict) and _OBJECT_KEYS & document.keys()):
             objects += _flatten(document, f"{file}: document {number}")
@@ -178,14 +194,15 @@ def _resembles_object(document: Any) -> bool:
     return isinstance(document, dict) and len((_OBJECT_KEYS | {"items"}) & document.keys()) > 1
 
 
-def _flatten(document: Any, place: str) -> Iterator[ApiObject]:
+def _flatten(document: Any, place: str) -> Iterator[ApiObject | BrokenDocument]:
     """Yield an object, or the objects in a List or an array."""
     if isinstance(document, list):
         for index, item in enumerate(document, 1):
             yield from _flatten(item, f"{place}, item {index}")
         return
     if not isinstance(document, dict):
-        raise ClusterFileError(f"{place} is no Kubernetes object")
+        yield BrokenDocument(document, f"{place} is no Kubernetes object")
+        return
     kind = document.get("kind")
     if isinstance(kind, str) and kind.endswith("List") and ("items" in document or kind == "List"):
         if not isinstance(document.get("items") or [], list):
@@ -194,5 +211,6 @@ def _flatten(document: Any, place: str) -> Iterator[ApiObject]:
         return
     for field in ("kind", "apiVersion"):
         if not document.get(field) or not isinstance(document[field], str):
-            raise ClusterFileError(f"{place}: {field}: is missing, or is not a string")
+            yield BrokenDocument(document, f"{place}: {field}: is missing, or is not a string")
+            return
     yield document

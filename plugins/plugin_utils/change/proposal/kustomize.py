@@ -36,17 +36,21 @@ def kustomization_remarks(head: Sequence[str], base: Sequence[str] | None, has_c
 
     ``head`` and ``base``: the files of the kustomizations; None without a base.
     """
-    unmatched = [_fields(file) for file in base or ()]
-    for file in head:
-        fields = _fields(file)
-        is_changed = base is not None and fields not in unmatched
-        if fields in unmatched:
-            unmatched.remove(fields)
-        if is_changed or (has_changes and not _PLAIN_FIELDS.issuperset(fields)):
-            directory = os.path.dirname(file) or "."
-            yield Remark(RemarkLevel.UNKNOWN, "is not evaluated",
-                         f"The effect of {file} on the manifests is unknown. {_advice(directory)}",
-                         ObjectKey("Kustomization", "", directory), file)
+    new, old = ({file: _fields(file) for file in files} for files in (head, base or ()))
+    files = [file for file, fields in new.items() if has_changes and not _PLAIN_FIELDS.issuperset(fields)]
+    if base is not None:
+        files += _unmatched(new, old) or _unmatched(old, new)
+    for file in dict.fromkeys(files):
+        directory = os.path.dirname(file) or "."
+        yield Remark(RemarkLevel.UNKNOWN, "is not evaluated",
+                     f"The effect of {file} on the manifests is unknown. {_advice(directory)}",
+                     ObjectKey("Kustomization", "", directory), file)
+
+
+def _unmatched(side: dict[str, ApiObject], other_side: dict[str, ApiObject]) -> list[str]:
+    """Return the files whose content is more frequent on their side."""
+    own, other = list(side.values()), list(other_side.values())
+    return [file for file, fields in side.items() if own.count(fields) > other.count(fields)]
 
 
 def _advice(directory: str | Path) -> str:
@@ -54,7 +58,11 @@ def _advice(directory: str | Path) -> str:
 
 
 def _fields(file: str) -> ApiObject:
-    return next((document for document in read_documents(file) if isinstance(document, dict)), {})
+    try:
+        return next((document for document in read_documents(file) if isinstance(document, dict)), {})
+    except ClusterFileError as error:
+        # It can have any effect.
+        return {"unreadable": str(error)}
 
 
 def _patches(fields: ApiObject) -> Iterator[str]:

@@ -104,9 +104,9 @@ def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: st
         raise ClusterFileError(f"The namespace {short_repr(default)} is not {SHORT_NAME.description}")
     _check_base(base, applied)
     head, removed, before = _read(applied, bool(base)), _read(deleted, False), _read(base, True)
+    _check_contents(head, removed, before)
     if base and not head.objects and not before.objects:
         raise no_manifest(", ".join(applied))
-    refuse_patches([file for file, _item in (*head.objects, *removed.objects)])
     notes = [*head.notes, *removed.notes, *(() if before.objects else before.notes)]
     if not base:
         notes += [f"{file} is not evaluated. To include it, preview the output of kustomize build"
@@ -135,11 +135,20 @@ def _check_base(base: Sequence[str], applied: Sequence[str]) -> None:
                                        "head. Move it out of that directory")
 
 
+def _check_contents(head: PathContent, removed: PathContent, before: PathContent) -> None:
+    old_mistakes = [document.content for document in before.broken]
+    for document in (*head.broken, *removed.broken):
+        if document.content not in old_mistakes:
+            raise ClusterFileError(document.error)
+    refuse_patches([file for content in (head, removed, before) for file, _item in content.objects])
+
+
 def _read(paths: Sequence[str], may_be_empty: bool) -> PathContent:
     contents = [read_path(path, may_be_empty) for path in dict.fromkeys(paths)]
     return PathContent([pair for content in contents for pair in content.objects],
                        [file for content in contents for file in content.kustomizations],
-                       [note for content in contents for note in content.notes])
+                       [note for content in contents for note in content.notes],
+                       [document for content in contents for document in content.broken])
 
 
 def _manifests_in(content: PathContent, default_namespace: str) -> list[Manifest]:

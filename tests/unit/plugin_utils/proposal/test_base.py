@@ -19,7 +19,8 @@ from support.proposals import BASE, compared, manifest, named, proposed, shop
 HTTP, HTTPS = {"name": "http", "port": 80, "targetPort": "http"}, {"name": "https", "port": 443, "targetPort": "http"}
 SHOP, CART = shop(ports=[HTTP, HTTPS]), shop("cart")
 POLICY = manifest("NetworkPolicy", "deny", "networking.k8s.io/v1", spec={"podSelector": {}})
-ODD = [shop("odd", ports=[{"port": "eighty"}]), manifest("service", "typo")]
+ODD = [shop("odd", ports=[{"port": "eighty"}]), manifest("service", "typo"),
+       {"kind": "Service", "metadata": {"name": "without-version"}}]
 
 
 @pytest.fixture
@@ -165,7 +166,8 @@ def test_a_patch_of_kustomize_is_no_manifest(tmp_path, monkeypatch, path, patche
 
 @pytest.mark.parametrize(("old", "new", "head", "is_open"), [
     ("resources: [a.yml]", "resources: [a.yml]", shop(), False), ("resources: [a.yml]", "resources: []", SHOP, True),
-    ("namePrefix: a", "namePrefix: a", SHOP, False), ("namePrefix: a", "namePrefix: a", shop(), True)])
+    ("namePrefix: a", "namePrefix: a", SHOP, False), ("namePrefix: a", "namePrefix: a", shop(), True),
+    ("resources: [a.yml]", "{% if", SHOP, True)])
 def test_a_kustomization_that_can_have_an_effect_is_open(tmp_path, old, new, head, is_open):
     write(tmp_path, {"base/kustomization.yaml": old, "base/a.yml": json.dumps(SHOP),
                      "head/kustomization.yaml": new, "head/a.yml": json.dumps(head)})
