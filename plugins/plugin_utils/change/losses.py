@@ -24,9 +24,12 @@ def refuses_losses(variables: Variables) -> bool:
 
 def node_traffic(results: Mapping[str, Result], outlook: Result | None) -> Traffic:
     """Return what the modules of a node change together. ``results``: theirs in check mode, by module."""
-    joint = (outlook or {}).get("traffic")
-    fields = [joint] if joint else [result.get("traffic") for result in results.values()]
-    return add_traffic([read_traffic(field) for field in fields if field], PLAN)
+    return total_traffic((outlook or {}).get("traffic"), [result.get("traffic") for result in results.values()])
+
+
+def total_traffic(joint: Result | None, of_modules: Sequence[Result | None]) -> Traffic:
+    """Return the same from the fields ``traffic``: that of all modules together if there is one, or else theirs."""
+    return add_traffic([read_traffic(field) for field in ([joint] if joint else of_modules) if field], PLAN)
 
 
 def loss_keys(traffic: Traffic) -> list[str]:

@@ -42,6 +42,8 @@ class Effect(TextEnum):
 LOSSES = "losses"
 REFUSABLE = [*(effect.value for effect in Effect), LOSSES]
 STOPS = frozenset({Effect.DROPPED, Effect.REJECTED})
+#: The effects that only concern the source address.
+OF_SOURCES = frozenset({Effect.MASQUERADED, Effect.UNMASQUERADED})
 _RESULTS = {DROP: Effect.DROPPED, REJECT: Effect.REJECTED}
 #: Differences between shares that come from rounding in the kernel are smaller.
 TOLERANCE = 0.001

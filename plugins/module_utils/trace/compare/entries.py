@@ -12,11 +12,9 @@ from ..model.ranges import Ranges, intersect, subtract, union
 from .address_names import AddressName
 from .destinations import is_translated
 from .difference import TrafficChange
-from .effects import Effect, effects
+from .effects import OF_SOURCES, effects
 from .losses import Failure, LossJudge, Part
 from .traffic import RulesChange
-
-_OF_SOURCES = {Effect.MASQUERADED, Effect.UNMASQUERADED}
 
 
 class _Changed(NamedTuple):
@@ -47,7 +45,7 @@ def explaining_entries(changes: Sequence[TrafficChange], has_service: bool, lost
     if lost:
         ranges = [] if has_service or is_translated(changes[0]) else changed.ranges
         return _of_all([_causes(part, changed.pools, ranges, judge) for part in lost])
-    if _OF_SOURCES.issuperset(effects(changes[0].before, changes[0].after)) and (
+    if OF_SOURCES.issuperset(effects(changes[0].before, changes[0].after)) and (
             entries := _of_all([_of_new_source(change, changed.pools, changed.floating_ips) for change in changes])):
         return entries
     return [] if has_service else _having(destinations, changed.ranges)

@@ -14,7 +14,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from ....module_utils.messages import join_first
-from ....module_utils.trace.compare.effects import Effect
+from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.describe import LOCALHOST
@@ -35,7 +35,6 @@ _REFUSALS = (
     (Effect.REJECTED, _WITHOUT_ENDPOINTS, "no endpoints are left; clients{} fail"),
     (Effect.DROPPED, _WITHOUT_ENDPOINTS, "the traffic policy Local finds no endpoint on the node; clients{} fail"),
     (Effect.DROPPED, ("KUBE-PROXY-FIREWALL", "firewall-"), "the source ranges change; excluded clients{} fail"))
-_OF_SOURCES = {Effect.MASQUERADED, Effect.UNMASQUERADED}
 #: In these phrases, the braces stand for " to" and the frontends, or for nothing.
 _PHRASES = {Effect.DROPPED: "connections{} are dropped", Effect.REJECTED: "connections{} are rejected",
             Effect.UNTRANSLATED: "connections{} no longer reach an endpoint",
@@ -126,7 +125,7 @@ def _events(rows: Sequence[HostChange]) -> Iterator[_Event]:
 def _effect_events(kept: Sequence[HostChange], has_loss: bool) -> Iterator[_Event]:
     """Yield what happens to frontends that stay. Beside a loss, only the details have harmless new sources."""
     by_phrase: dict[str, list[HostChange]] = defaultdict(list)
-    sources = _source_phrase([row.change for row in kept if _OF_SOURCES.issuperset(row.change.effects)])
+    sources = _source_phrase([row.change for row in kept if OF_SOURCES.issuperset(row.change.effects)])
     for row in kept:
         for phrase in _phrases(row.change, "" if has_loss and not row.change.is_loss else sources):
             by_phrase[phrase].append(row)
@@ -201,11 +200,11 @@ def _phrases(change: Change, sources: str) -> Iterator[str]:
     """Yield what happens to the connections of a frontend that stays. ``sources``: the phrase for new sources."""
     if change.is_loss and change.failure in _WITHOUT_REPLIES and (change.service or change.entries):
         yield _WITHOUT_REPLIES[Failure(change.failure)]
-    elif _OF_SOURCES.issuperset(change.effects):
+    elif OF_SOURCES.issuperset(change.effects):
         yield from filter(None, [sources])
     else:
         # Other endpoints can also mean other sources, which the details have.
-        yield from (_phrase(Effect(effect), change) for effect in change.effects if effect not in _OF_SOURCES)
+        yield from (_phrase(Effect(effect), change) for effect in change.effects if effect not in OF_SOURCES)
 
 
 def _phrase(effect: Effect, change: Change) -> str:

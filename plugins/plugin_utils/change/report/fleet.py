@@ -27,8 +27,8 @@ from ...common.report.groups import (
 )
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import OUTLOOK, error_of
-from ...common.report.traffic import PLAN, add_traffic, read_traffic
-from ..losses import loss_keys
+from ...common.report.traffic import PLAN
+from ..losses import loss_keys, total_traffic
 from ..review import change_keys, stored_review
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entry_lines import Outlook, taken_over
@@ -141,8 +141,7 @@ def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None
 
 def _add_losses(fleet: Fleet, host: str, joint: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> list[str]:
     """Record and return the losses of a host. ``joint``: the field ``traffic`` of all its modules, if there is one."""
-    fields = [joint] if joint else [module.traffic for module in modules]
-    traffic = add_traffic([read_traffic(field) for field in fields if field], PLAN)
+    traffic = total_traffic(joint, [module.traffic for module in modules])
     if traffic.unfinished:
         fleet.unfinished[host] = traffic.unfinished
     if keys := loss_keys(traffic):
