@@ -35,6 +35,8 @@ options:
     description:
       - BGPConfiguration object, or a list or List of such objects. The module blocks the service addresses of the
         object with the name C(default).
+      - Like Felix, the module ignores the whole object if one of its ranges has host bits, as in C(192.0.2.130/26).
+        It then blocks nothing, and warns. This also applies to O(cluster).
     type: raw
   exclusive:
     description:

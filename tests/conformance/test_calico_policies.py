@@ -375,6 +375,18 @@ def test_a_service_loop_is_noted(recorded):
 
 
 @pytest.mark.slow
+def test_a_range_with_host_bits_explains_the_missing_blocks(recorded):
+    cluster = recorded("o22-service-loop")
+    del cluster.item("FelixConfiguration", "default")["spec"]["serviceLoopPrevention"]
+    cluster.item("BGPConfiguration", "default")["spec"]["serviceLoadBalancerIPs"] = [{"cidr": "203.0.113.130/26"}]
+    finding, of_module = [finding for finding in audit_files(cluster.items, cluster.folder / "node1")
+                          if finding["severity"] != "note"]
+    assert finding["code"] == "bgp-configuration-ignored" and "Felix ignores" in of_module["evidence"]
+    assert re.search("'203.0.113.130/26' has host bits.* Felix ignores the whole .*10.96.0.0/12", finding["evidence"])
+    assert cluster.explain("198.51.100.10", "10.96.7.7:53/udp")[1][finding["code"]] == finding["evidence"]
+
+
+@pytest.mark.slow
 def test_a_floating_ip_without_its_rule_is_not_delivered(recorded):
     cluster = recorded("o21-floating-ip-rule-deleted")
     findings = {finding["code"]: finding["subject"] for finding in audit_files(

@@ -63,9 +63,11 @@ def read_address(item: FieldReader, field: str, value: object) -> Address:
     return address
 
 
-def read_network(item: FieldReader, field: str, value: object, or_address: bool = False) -> Network:
+def read_network(item: FieldReader, field: str, value: object, or_address: bool = False,
+                 drops_host_bits: bool = True) -> Network:
     """Return a network, without host bits. With ``or_address``, the value may also be a single address.
 
+    Without ``drops_host_bits``, the caller reports them.
     Raises :class:`ObjectError` for anything else, also for a network of all addresses: it would match every packet, and
     an IP set cannot contain it.
     """
@@ -82,7 +84,7 @@ def read_network(item: FieldReader, field: str, value: object, or_address: bool 
         raise item.error(field, value, "contains all addresses; give smaller networks")
     if network.leading_zeros:
         item.warn(field, value, _ZEROS.format(network.text))
-    if has_host_bits(value, network):
+    if drops_host_bits and has_host_bits(value, network):
         item.warn(field, value, f"has host bits, which are dropped: {network.text}")
     return network
 

@@ -13,14 +13,14 @@ from ...felix.detect.health import CLOSED, NOT_READY, SILENT, read_health
 from ...felix.detect.sources import configuration_of
 from ...felix.names import CIDR_BLOCK
 from ...felix.options import DISABLED
-from ...felix.service_loops.objects import read_bgp_configuration
+from ...felix.service_loops.objects import IGNORED, read_service_ranges
 from ...finding import NOTE, WARNING, Code, Finding
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...netfilter.model import IPV4, IPV6
 from ...reconcile.origin import Origin
 from ...trace.evaluate.connection import connect
 from ...trace.model.packets import Branch
-from ...trace.model.ranges import ANY, intersect, single
+from ...trace.model.ranges import ANY, Ranges, intersect, single
 from ...trace.model.values import address_number
 from ..cause import Cause, Status
 from ..check import Check, Hop
@@ -38,6 +38,9 @@ FELIX_UNHEALTHY = Code(
 SERVICE_LOOP = Code(
     "service-loop", NOTE, "Calico advertises a range for services, and does not block its unused addresses",
     "Set serviceLoopPrevention to Drop or Reject in the FelixConfiguration")
+BGP_IGNORED = Code(
+    "bgp-configuration-ignored", WARNING, "a service range of the BGPConfiguration has host bits. Felix then ignores "
+    "the whole object, and blocks none of its ranges", "Write each range with the first address of its network")
 _LOCALHOST = {IPV4: "127.0.0.1", IPV6: "::1"}
 
 
@@ -70,25 +73,27 @@ def _loopback_drop(view: NodeView, port: int) -> Cause | None:
     return causes[0] if all(cause and cause.outcome == Status.FAILS for cause in causes) else None
 
 
-def _unblocked_ranges(view: NodeView) -> list[str]:
+def _loops(view: NodeView, destination: Ranges = ANY) -> Iterator[Cause]:
+    """Yield why Felix does not block the advertised ranges, if they contain some of these addresses."""
     objects = [item for item in view.objects if item.get("kind") == "BGPConfiguration"]
-    if not objects or not has_calico(view.objects) or not calico_tables(view) or configuration_of(
-            view.state, view.objects, view.node_name).read("serviceloopprevention").value != DISABLED:
-        return []
-    return [cidr.text for cidr in read_bgp_configuration(objects)[0] if cidr.network.family == view.family]
-
-
-def _loop(ranges: list[str]) -> Cause:
-    return Cause(SERVICE_LOOP, f"serviceLoopPrevention is Disabled, so packets to unused addresses of "
-                 f"{', '.join(ranges)} loop between the node and a router that sends them here", outcome=Status.WORKS)
+    if not objects or not has_calico(view.objects) or not calico_tables(view):
+        return
+    ranges = read_service_ranges(objects)[0]
+    texts = [cidr.text for cidr in ranges.cidrs if cidr.network.family == view.family]
+    if not intersect(view.addresses(texts), destination):
+        return
+    loop = f"packets to unused addresses of {', '.join(texts)} loop between the node and a router that sends them here"
+    if configuration_of(view.state, view.objects, view.node_name).read("serviceloopprevention").value == DISABLED:
+        yield Cause(SERVICE_LOOP, f"serviceLoopPrevention is Disabled, so {loop}", outcome=Status.WORKS)
+    elif ranges.fault:
+        yield Cause(BGP_IGNORED, f"{ranges.fault}. {IGNORED}: {loop}", outcome=Status.WORKS)
 
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
     # One Felix serves both families, and is asked with IPv4 first.
     if view.family == IPV4 or not view.cluster.ports[IPV4]:
         yield from (cause.finding() for cause in _health(view))
-    if ranges := _unblocked_ranges(view):
-        yield _loop(ranges).finding()
+    yield from (cause.finding() for cause in _loops(view))
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
@@ -96,9 +101,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     if hop.intent.frontend_kind != UNUSED_IP:
         return
     if hop.exchange.works:
-        ranges = _unblocked_ranges(hop.view)
-        if intersect(hop.view.addresses(ranges), hop.sent.destination):
-            yield _loop(ranges)
+        yield from _loops(hop.view, hop.sent.destination)
     elif calico_name((step := hop.exchange.deciding_step).chain) == CIDR_BLOCK:
         yield Cause(NO_ENDPOINTS, f"no Service has this address and port. {blocked_range(step).text}", step,
                     fix="Check address, port and protocol. If a host has this address, narrow the advertised range")

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ...felix.service_loops.objects import read_bgp_configuration
+from ...felix.service_loops.objects import read_service_ranges
 from ...finding import WARNING, Code, Finding
 from ...kube_proxy.objects.services import ServicePort
 from ...trace.model.ranges import Ranges, intersect, subtract, union
@@ -40,7 +40,7 @@ class _Announcers:
         # The input may lack some Nodes.
         self._all_names = {*self._nodes, *view.cluster.endpoint_nodes} - {""}
         configurations = [item for item in view.objects if item.get("kind") == "BGPConfiguration"]
-        self._advertised = view.addresses(cidr.network.text for cidr in read_bgp_configuration(configurations)[0])
+        self._advertised = view.addresses(cidr.network.text for cidr in read_service_ranges(configurations)[0].cidrs)
         self._assigned = _assigned_addresses(view)
         # kube-vip elects a node among its own pods.
         self._ignores_label = any(pod.name.startswith("kube-vip") for pod in view.workloads.pods)

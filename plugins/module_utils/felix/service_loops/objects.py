@@ -9,12 +9,14 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from ...cluster.fields import FieldReader, KubernetesObject
+from ...messages import short_repr
 from ...netfilter.rules.addresses import Network
 from ..fields import check_calico_api, has_host_bits, read_network, read_objects
 
-_CIDR_LISTS = ("serviceClusterIPs", "serviceExternalIPs", "serviceLoadBalancerIPs")
+CIDR_LISTS = ("serviceClusterIPs", "serviceExternalIPs", "serviceLoadBalancerIPs")
 #: Calico reads service CIDRs from the BGPConfiguration with this name only.
 _DEFAULT = "default"
+IGNORED = "Felix ignores the whole BGPConfiguration, so no service range is blocked"
 
 
 class ServiceCidr(NamedTuple):
@@ -23,6 +25,19 @@ class ServiceCidr(NamedTuple):
     #: The CIDR as Felix writes it into its rules and sorts by.
     text: str
     network: Network
+
+
+class ServiceRanges(NamedTuple):
+    """The ranges of the BGPConfiguration ``default``."""
+
+    cidrs: list[ServiceCidr]
+    #: The fields and values for which Felix ignores the whole object, as a text; usually empty.
+    fault: str = ""
+
+    @property
+    def blocked(self) -> list[ServiceCidr]:
+        """The ranges that Felix knows."""
+        return [] if self.fault else self.cidrs
 
 
 def read_cidrs(texts: Iterable[object]) -> tuple[list[ServiceCidr], list[str]]:
@@ -34,6 +49,12 @@ def read_cidrs(texts: Iterable[object]) -> tuple[list[ServiceCidr], list[str]]:
 
 
 def read_bgp_configuration(raws: Iterable[object], is_optional: bool = False) -> tuple[list[ServiceCidr], list[str]]:
+    """Return the ranges that Felix blocks, and warnings. See :func:`read_service_ranges`."""
+    ranges, warnings = read_service_ranges(raws, is_optional)
+    return ranges.blocked, warnings
+
+
+def read_service_ranges(raws: Iterable[object], is_optional: bool = False) -> tuple[ServiceRanges, list[str]]:
     """Return the ranges of the BGPConfiguration ``default`` in a list of objects, and warnings.
 
     Other kinds are ignored. ``is_optional``: the objects are those of a cluster, and most have none. Raises
@@ -45,7 +66,7 @@ def read_bgp_configuration(raws: Iterable[object], is_optional: bool = False) ->
         check_calico_api(item)
         if item.name != _DEFAULT:
             # The BGPConfiguration of a single node usually has other settings only.
-            if any(item.mapping(item.raw, "spec", "spec").get(key) for key in _CIDR_LISTS):
+            if any(item.mapping(item.raw, "spec", "spec").get(key) for key in CIDR_LISTS):
                 item.warn("metadata.name", item.name, f"is ignored: Calico reads service CIDRs only from {_DEFAULT}")
         elif default is not None and default.raw.get("spec") != item.raw.get("spec"):
             raise item.error("metadata.name", item.name, "occurs twice with different content")
@@ -54,24 +75,30 @@ def read_bgp_configuration(raws: Iterable[object], is_optional: bool = False) ->
     if default is None:
         if not is_optional:
             warnings.append(f"bgp_configuration: there is no BGPConfiguration {_DEFAULT}, so no address is blocked")
-        return [], warnings
-    return _service_cidrs(default), list(dict.fromkeys(warnings))
+        return ServiceRanges([]), warnings
+    ranges = _service_ranges(default)
+    if ranges.fault:
+        warnings.append(f"BGPConfiguration {_DEFAULT}: {ranges.fault}. {IGNORED}")
+    return ranges, list(dict.fromkeys(warnings))
 
 
-def _service_cidrs(item: KubernetesObject) -> list[ServiceCidr]:
+def _service_ranges(item: KubernetesObject) -> ServiceRanges:
     spec = item.mapping(item.raw, "spec", "spec")
-    found = []
-    for key in _CIDR_LISTS:
+    cidrs, faults = [], []
+    for key in CIDR_LISTS:
         for index, entry in enumerate(item.mappings(spec, key, f"spec.{key}")):
             field = f"spec.{key}[{index}].cidr"
             text = item.text(entry, "cidr", field)
-            if text:
-                found.append(_read_cidr(item, field, text))
-    return found
+            if not text:
+                continue
+            cidrs.append(cidr := _read_cidr(item, field, text, drops_host_bits=False))
+            if has_host_bits(text, cidr.network):
+                faults.append(f"{field}: {short_repr(text)} has host bits (its network is {cidr.text})")
+    return ServiceRanges(cidrs, "; ".join(faults))
 
 
-def _read_cidr(item: FieldReader, field: str, value: object) -> ServiceCidr:
-    network = read_network(item, field, value, or_address=True)
+def _read_cidr(item: FieldReader, field: str, value: object, drops_host_bits: bool = True) -> ServiceCidr:
+    network = read_network(item, field, value, or_address=True, drops_host_bits=drops_host_bits)
     text = str(value)
     verbatim = text == text.strip() and not network.leading_zeros and not has_host_bits(text, network)
     return ServiceCidr(text if verbatim else network.text, network)

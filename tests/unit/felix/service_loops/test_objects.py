@@ -97,3 +97,11 @@ def test_invalid_bgp_configurations_are_refused(raw: Object, words: str) -> None
 def test_two_different_default_configurations_are_refused() -> None:
     with pytest.raises(ObjectError, match="BGPConfiguration default: metadata.name: 'default' occurs twice"):
         read_bgp_configuration([bgp(serviceClusterIPs=["10.0.0.0/8"]), bgp()])
+
+
+def test_one_range_with_host_bits_voids_a_bgp_configuration() -> None:
+    blocked, warnings = read_bgp_configuration(
+        [bgp(serviceClusterIPs=["10.96.0.0/12"], serviceLoadBalancerIPs=["203.0.113.130/26"])])
+    assert (blocked, warnings) == ([], [
+        "BGPConfiguration default: spec.serviceLoadBalancerIPs[0].cidr: '203.0.113.130/26' has host bits (its network "
+        "is 203.0.113.128/26). Felix ignores the whole BGPConfiguration, so no service range is blocked"])
