@@ -24,6 +24,8 @@ from .node_rules import nftables_tables
 
 #: No limit for the number of destinations.
 ALL_DESTINATIONS = sys.maxsize
+#: The fact of a node state that has the networks of ``Surroundings.empty_pools``.
+EMPTY_POOLS = "empty pools"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 
@@ -42,7 +44,8 @@ def traffic_on(node: NodeState, changes: Iterable[RulesChange], service_of: Call
 
 def _with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     family = change.before.family
-    change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family))
+    empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
+    change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(empty_pools=empty_pools))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
         pools = Pools.of(change.after.with_tables(tables))
         # On a node with both dataplanes, the sets of iptables can change.

@@ -161,3 +161,15 @@ def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path
         "- Refused effects:", "  - dropped (nodenet_refuse)", "  - on node1: unblocked (kube_nat_refuse)"]
     assert "shop: HTTPS to the node port 8443" in (tmp_path / ".nodenet/plan.html").read_text()
     assert not [path for path in (tmp_path / ".nodenet").glob("plan.*") if "SECRET" in path.read_text()]
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
+def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(host: Node, dataplane: str) -> None:
+    host.add_interface("eth0", ["192.0.2.11/24"])
+    host.ip("route", "add", "default", "via", "192.0.2.254")
+    run(host, **MASQ, dataplane=dataplane)
+    traffic = {name: run(host, check=True, **MASQ, dataplane=dataplane, interface_filter=name)["traffic"]
+               for name in ("eth+", "eth0", "wlan+")}
+    assert {name: (field["count"], field["losses"]) for name, field in traffic.items()} == {
+        "eth+": (0, 0), "eth0": (0, 0), "wlan+": (1, 1)}

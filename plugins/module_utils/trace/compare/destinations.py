@@ -12,6 +12,7 @@ from typing import NamedTuple
 from ..model.describe import LOCALHOST, THIS_NODE, describe_endpoint
 from ..model.packets import DESTINATION, Packets
 from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
+from ..model.rules import ACCEPT, UNKNOWN
 from .address_names import AddressName, containing, describe_by_names
 from .difference import TrafficChange
 from .frontends import service_addresses
@@ -145,4 +146,4 @@ def _title(name: AddressName, text: str, is_most: bool) -> str:
 
 def _blocks_or_unblocks(change: TrafficChange) -> bool:
     before, after = ({outcome.verdict for outcome in shares} for shares in (change.before, change.after))
-    return before != after and not is_translated(change)
+    return before ^ after not in (set(), {ACCEPT, UNKNOWN}) and not is_translated(change)

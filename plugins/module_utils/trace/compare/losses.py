@@ -139,11 +139,14 @@ class LossJudge:
 
     @cached_property
     def _pod_clients(self) -> Ranges:
-        """The pods that can connect through this node. A pool whose masquerading ends counts as having pods."""
+        """The pods that can connect through this node.
+
+        A pool whose masquerading ends counts as having pods, unless it is known to be empty.
+        """
         if not self._old.all and not self._new.all:
             return ANY
         pools = self.unmasqueraded if self._around.own_pods else self._old.all
-        return union([self._around.own_pods, self._pods_among(pools)])
+        return union([self._around.own_pods, subtract(self._pods_among(pools), self._around.empty_pools)])
 
     @cached_property
     def _inside(self) -> Ranges:

@@ -26,6 +26,7 @@ from .difference import TrafficChange, compare_traffic
 from .effects import Effect, effects, result_of
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
+from .interface_filter import on_exits
 from .losses import Failure, LossJudge, Part
 from .outcomes import Side, as_masquerading
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
@@ -67,6 +68,10 @@ class _Comparison:
         self.rules, self.service_of, self._summaries = rules, service_of, Summaries(budget)
         self.changes, self.unfinished = compare_traffic(rules.before, rules.after, limit, rules.changed_sets,
                                                         self._summaries)
+        try:
+            self.changes = list(on_exits(self.changes, rules, self._summaries))
+        except NetfilterError as error:
+            self.unfinished = self.unfinished or str(error)
         self.destinations = Destinations(rules)
         self.judge = LossJudge(rules, self.destinations)
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ...netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Route
 from ...node_state.parts.network import Network
-from ..model.ranges import Ranges, intersect, only, subtract, union
+from ..model.ranges import Ranges, interface_names, intersect, only, subtract, union
 from ..model.routing import UNICAST
 from ..model.values import network_ranges
 
@@ -22,7 +22,7 @@ _LINK_LOCAL = union(map(network_ranges, ("fe80::/10", "169.254.0.0/16")))
 
 
 class Surroundings(NamedTuple):
-    """Addresses of one family. Each is empty if it is unknown."""
+    """What is known about one family. Each field is empty if it is unknown."""
 
     #: The networks that the node shares with other hosts.
     networks: Ranges = ()
@@ -32,6 +32,10 @@ class Surroundings(NamedTuple):
     routes: Sequence[tuple[Ranges, Ranges]] = ()
     #: The addresses that only these routes lead to.
     remote: Ranges = ()
+    #: The names of the interfaces on which routes lead to other hosts.
+    exits: Ranges = ()
+    #: Pools that end, and in which the cluster has no pod. Only a preview knows these.
+    empty_pools: Ranges = ()
 
     @classmethod
     def of(cls, network: Network, family: str) -> Surroundings:
@@ -43,7 +47,8 @@ class Surroundings(NamedTuple):
         return cls(union(addresses for addresses, name in direct if name in uplinks and only(addresses) is None),
                    union(addresses for addresses, name in direct if name.startswith(_POD_INTERFACES)), routed,
                    subtract(union(addresses for addresses, _gateway in routed),
-                            union(addresses for addresses, _name in direct)))
+                            union(addresses for addresses, _name in direct)),
+                   union(map(interface_names, uplinks & _in_use(routes))))
 
     def peers(self, pods: Ranges) -> Ranges:
         """Return the other nodes, as far as they are the gateways to some of these pods."""
@@ -55,6 +60,11 @@ def _uplinks(network: Network, routes: Iterable[Route]) -> set[str]:
     names = {name for name, link in network.links.items()
              if link.kind not in _INNER_KINDS and not name.startswith(_POD_INTERFACES)}
     return names.union(name for route in routes if route.network.endswith("/0") for name in route.interfaces)
+
+
+def _in_use(routes: Iterable[Route]) -> set[str]:
+    return {name for route in routes if subtract(network_ranges(route.network), _LINK_LOCAL)
+            for name in route.interfaces}
 
 
 def _by_gateway(routes: Iterable[Route]) -> tuple[list[tuple[Ranges, str]], list[tuple[Ranges, Ranges]]]:

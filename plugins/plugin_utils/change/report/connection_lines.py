@@ -83,7 +83,7 @@ def connection_lines(rows: Iterable[HostChange]) -> Iterator[SummaryLine]:
         events = sorted(_events(its_rows), key=lambda event: not event.is_loss)
         hosts = tuple(dict.fromkeys(host for event in events for host in event.hosts))
         kind = _Kind(_joined((event.general, event.hosts) for event in events), hosts, events[0].is_loss,
-                     foreign_source_warning(row.change for row in its_rows))
+                     _warning([row.change for row in its_rows]))
         alike[kind][subject] = _joined((event.text, event.hosts) for event in events)
         if its_rows[0].change.service:
             services.add(subject)
@@ -93,6 +93,13 @@ def connection_lines(rows: Iterable[HostChange]) -> Iterator[SummaryLine]:
         for subjects, text in shared:
             yield SummaryLine(f"{first_of(subjects)}: {text}", kind.hosts, kind.is_loss, kind.warning,
                               [subject for subject in subjects if subject in services])
+
+
+def _warning(changes: Sequence[Change]) -> str:
+    warnings = [foreign_source_warning(changes)]
+    if any(Effect.UNKNOWN in change.effects for change in changes):
+        warnings.append("they depend on something that was not read, such as the node's interfaces or another program")
+    return "; ".join(filter(None, warnings))
 
 
 def _joined(events: Iterable[tuple[str, tuple[str, ...]]]) -> str:
