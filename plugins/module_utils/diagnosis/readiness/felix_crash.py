@@ -8,18 +8,15 @@ The collection's modules write them in an equivalent form, so a node without Fel
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from ...cluster.input import node_name_of
 from ...cluster.kinds import kinds_read
+from ...felix.crashes import nested_pools, wildcard_filters
 from ...felix.detect.sources import Configuration, configuration_of
-from ...felix.ip_pools import Pool, read_pools
-from ...felix.versions import NEWEST, calico_version, supported_version
 from ...finding import WARNING, Code, Finding
 from ...kube_proxy.options import IPTABLES, IPVS
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
-from ...netfilter.model import IPV4
-from ...netfilter.rules.addresses import parse_address
 from .switch import Switch, SwitchCheck
 
 NESTED_POOLS = Code(
@@ -39,33 +36,13 @@ def _configuration(switch: Switch) -> Configuration:
     return configuration_of(switch.node, switch.objects, node_name_of(switch.params.node_name))
 
 
-def _pools(switch: Switch, configuration: Configuration) -> list[Pool]:
-    """Return the pools of the families that Felix manages, each before those inside it."""
-    pools, _warnings = read_pools(item for item in switch.objects if item.get("kind") == "IPPool")
-    return [pool for pool in pools if pool.network.family == IPV4 or configuration.read("ipv6support").value]
-
-
-def _nested(pools: Iterable[Pool]) -> Iterator[str]:
-    outer = None
-    for pool in pools:
-        if outer and outer.network.contains(parse_address(pool.network.text.partition("/")[0])):
-            yield f"{pool.name} ({pool.network.text}) lies inside {outer.name} ({outer.network.text})"
-        else:
-            outer = pool
-
-
 def _nested_pools(switch: Switch) -> Iterator[Finding]:
     if not switch.node.programs(FELIX_PROGRAMS):
         return
     if "IPPool" not in kinds_read(switch.objects):
         switch.warnings.append("the cluster file has no IPPools, so it was not checked whether one lies inside "
                                f"another. {_CRASH}")
-    configuration = _configuration(switch)
-    pools = _pools(switch, configuration)
-    version = calico_version(supported_version(configuration.read("calicoversion").value) or NEWEST)
-    # Only members of the same set conflict.
-    pairs = list(dict.fromkeys([*_nested(pool for pool in pools if not (pool.lb_only and version.excludes_lb_only)),
-                                *_nested(pool for pool in pools if pool.masquerade)]))
+    pairs = [pair.text for pair in nested_pools(switch.objects, _configuration(switch))]
     if pairs:
         more = f", and {len(pairs) - _MAX_PAIRS} more" if len(pairs) > _MAX_PAIRS else ""
         yield NESTED_POOLS.finding(f"the IP pool {', '.join(pairs[:_MAX_PAIRS])}{more}. {_CRASH}")
@@ -74,12 +51,8 @@ def _nested_pools(switch: Switch) -> Iterator[Finding]:
 def _interface_filter(switch: Switch) -> Iterator[Finding]:
     if not switch.node.programs(FELIX_PROGRAMS):
         return
-    configuration = _configuration(switch)
-    name, source = configuration.read("iptablesnatoutgoinginterfacefilter")
-    # Without a pool to masquerade, Felix writes no rule with the filter.
-    if name.endswith("+") and ("IPPool" not in kinds_read(switch.objects)
-                               or any(pool.masquerade for pool in _pools(switch, configuration))):
-        yield INTERFACE_FILTER.finding(f"iptablesNATOutgoingInterfaceFilter is {name} ({source}). {_CRASH}")
+    for wildcard in wildcard_filters(switch.objects, _configuration(switch)):
+        yield INTERFACE_FILTER.finding(f"{wildcard.text}. {_CRASH}")
 
 
 CHECKS = (SwitchCheck(NESTED_POOLS, (IPTABLES, IPVS), _nested_pools),
