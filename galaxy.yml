@@ -44,5 +44,6 @@ build_ignore:
   - tests/conformance/felix/cases/[!R]*
   - tests/conformance/felix/cluster/[!R]*
   - tests/conformance/felix/nftables/[!R]*
+  - tests/conformance/felix/previews/[!R]*
   - tests/bench
   - tests/upgrade/releases

@@ -10,6 +10,9 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ..cluster.unread import with_checked_kinds
+from ..felix.crashes import CrashInput, nested_pools, wildcard_filters
+from ..felix.detect.nftables_mode import configured_mode
+from ..felix.detect.sources import configuration_of
 from ..felix.options import CalicoOptions
 from ..finding import Message
 from ..kube_proxy.arguments import ProxyParams
@@ -18,7 +21,7 @@ from ..kube_proxy.detect.restart import after_restart
 from ..kube_proxy.modes import WRITABLE_MODES
 from ..kube_proxy.options import IPTABLES, IPVS
 from ..kube_proxy.other_proxies import replacing_proxies
-from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
+from ..netfilter.kernel.programs import FELIX_PROGRAMS, PROXY_PROGRAMS, describe
 from ..node_state.state import NodeState
 from ..node_state.without_rules import state_without_rules
 from ..reconcile.backends import PROXY_CHAINS, audit_context
@@ -101,6 +104,24 @@ def calico_sides(module: Module, params: CalicoOptions, node: NodeState, objects
     names = [*(before.detected or {}), *(after.detected or {})]
     return Sides(before, replace(after.params, allow_empty=True), _option_changes(before.params, after.params, names),
                  after.warnings)
+
+
+def new_crashes(module: Module, sides: Sides, node: NodeState,
+                objects: PreviewObjects) -> list[tuple[CrashInput, bool]]:
+    """Return the new inputs on which Felix crashes in nftables, and whether it will use that dataplane on the node.
+
+    Nothing is returned if the configuration excludes nftables, or if the module writes the rules in place of Felix.
+    """
+    if earlier_runs_on(module.name, node).params and not node.programs(FELIX_PROGRAMS):
+        return []
+    name = sides.after.node_name or node.hostname()
+    configurations = [configuration_of(node, side, name) for side in objects]
+    old, new = ([*nested_pools(side, configuration), *wildcard_filters(side, configuration)]
+                for side, configuration in zip(objects, configurations))
+    if not sides.after.nftables and configured_mode(configurations[1]) == "disabled":
+        return []
+    is_switch = sides.after.nftables and not sides.before.params.nftables
+    return [(crash, sides.after.nftables) for crash in new if is_switch or crash not in old]
 
 
 def _substitute(params: ProxyParams, node: NodeState) -> NodeState:

@@ -15,9 +15,10 @@ from typing import Any, NamedTuple
 
 from ..agent.earlier_runs import read_earlier_runs
 from ..agent.modules import MODULES
-from ..agent.preview_sides import Module, PreviewObjects, Sides, calico_sides, context_of, proxy_sides
+from ..agent.preview_sides import Module, PreviewObjects, Sides, calico_sides, context_of, new_crashes, proxy_sides
 from ..cluster.file import parse_items
 from ..cluster.kinds import MissingKindError
+from ..felix.crashes import CrashInput
 from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import Message, text_of
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
@@ -35,13 +36,14 @@ from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
 from ..reconcile.replacement import Replacement
 from ..reconcile.result import RunResult
-from ..reconcile.traffic import ALL_DESTINATIONS, traffic_on
+from ..reconcile.traffic import ALL_DESTINATIONS, EMPTY_POOLS, traffic_on
 from ..reconcile.whole_run import JointChange
 from ..state_dir import StateDir
 from ..trace.compare.traffic import foreign_source_warnings
 from ..trace.model.limits import MOST_DESTINATIONS
 from .outlook import outlook_of
 
+_MASQUERADE = "calico_masq"
 _OWN_ENTRIES = "its variables list the entries, so the manifests do not change its rules"
 
 
@@ -56,6 +58,8 @@ class PreviewRequest(NamedTuple):
     files: Sequence[str]
     #: Compare all destinations, because effects are to be refused.
     is_gate: bool
+    #: The networks of the deleted pools that have no pods.
+    empty_pools: Sequence[str] = ()
 
     def objects(self) -> PreviewObjects:
         """Return both sets of objects. Raises ``ClusterFileError``."""
@@ -76,7 +80,10 @@ def preview_this_node(request: PreviewRequest) -> dict[str, Any]:
 
 
 def preview(request: PreviewRequest, node: NodeState) -> dict[str, Any]:
-    """Return the results of the ``modules`` as in check mode, and the ``outlook``. An error is a result, too."""
+    """Return the results of the ``modules`` as in check mode, the ``outlook``, and Felix's ``crashes``.
+
+    An error is a result, too.
+    """
     run = _Preview(request, node)
     for name in request.modules:
         run.attempt(name, run.settle)
@@ -87,7 +94,7 @@ def preview(request: PreviewRequest, node: NodeState) -> dict[str, Any]:
         if name in run.settled:
             run.attempt(name, run.propose)
     result: dict[str, Any] = {"changed": False, "modules": {name: _as_json(run.results[name])
-                                                            for name in request.modules}}
+                                                            for name in request.modules}, "crashes": run.crashes}
     if joint:
         for plan in run.plans:
             joint.follow(plan)
@@ -115,10 +122,13 @@ class _Preview:
         self._proxy_modes: Sequence[str | None] = (None, None)
         self.limit = ALL_DESTINATIONS if request.is_gate else MOST_DESTINATIONS
         self.state = AssumedState(node)
+        self.state.facts[EMPTY_POOLS] = request.empty_pools
         self.settled: dict[str, _Settled] = {}
         self.results = dict.fromkeys(request.modules, RunResult(PlanSummary()))
         #: The plans that lead from the present objects to the proposed ones.
         self.plans: list[DataplanePlan] = []
+        #: The result of ``new_crashes``.
+        self.crashes: list[tuple[CrashInput, bool]] = []
 
     def attempt(self, name: str, step: Any) -> None:
         """Run a step for a module, and keep its result if the manifests concern that module."""
@@ -159,6 +169,8 @@ class _Preview:
         sides, old_warnings, substitute = self.settled[module.name]
         context = context_of(module, sides.after, substitute or self.state)
         dataplane = module.build(sides.after, self._objects.after, context)
+        if module.name == _MASQUERADE:
+            self.crashes = new_crashes(module, sides, self._node, self._objects)
         plans = _plans_of(dataplane, context)
         plan: RunPlan = Replacement(plans[0], plans[1], context) if len(plans) > 1 else plans[0]
         traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of, self.limit) if plan else None

@@ -109,7 +109,7 @@ def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     assert any("10.244.2.6" in line for line in planned[0]) and "no longer masqueraded" in planned[1][0]
     assert untouched == [fleet.saves(), files_of(fleet.folder / "state"), files_of(fleet.folder / ".nodenet/snapshots")]
     for text in (run.text, *(report(fleet, suffix) for suffix in ("md", "html", "json", "xml"))):
-        assert "login" in text and "hunter2" not in text
+        assert ("1 harmless object" in text or "Secret default/login" in text) and "hunter2" not in text
     assert "nodenet_plan" not in run.text
 
     fleet.playbook("apply", nodenet_plan=".nodenet/plan.json").failed("is a preview of manifests")
@@ -150,10 +150,12 @@ def test_a_refused_effect_fails_its_manifest(offline):
 
 
 @pytest.mark.slow
-def test_a_new_service_may_wait_for_the_pods_of_its_deployment(offline):
+def test_a_new_service_gets_the_pods_of_its_deployment(offline):
     write_cluster(offline, objects(proxy_config(), {"kind": "EmptyKind", "metadata": {"name": "Pod"}}))
     new = manifest(offline, "new.yml", service("new", clusterIP="10.96.0.12", selector={"app": "new"}))
-    pods = manifest(offline, "pods.yml", {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "new"}})
+    pods = manifest(offline, "pods.yml", {
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "new"},
+        "spec": {"template": {"metadata": {"labels": {"app": "new"}}, "spec": {"containers": [{"name": "main"}]}}}})
     offline.playbook("plan", nodenet_proposed=new, nodenet_refuse=["rejected"]).failed("Refused effects of new.yml")
     offline.playbook("plan", nodenet_proposed=f"{new},{pods}", nodenet_refuse=["rejected"]).ok()
 

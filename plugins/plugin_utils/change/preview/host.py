@@ -36,9 +36,10 @@ from ...common.report.results import OUTLOOK, REFUSED_EFFECTS, Recorder
 from ...common.settings import KUBE_PROXY, Options, Variables, audited_modules
 from ...common.vault import use_vault_passwords
 from ..modules import NodeModules
+from .host_remarks import host_remarks
 from .placeholders import mark_placeholders
 from .scope import SERVICE_KINDS
-from .stored import NODES_FILE, OBJECT_FILES, PreviewFacts, read_facts
+from .stored import NODES_FILE, OBJECT_FILES, REMARKS, PreviewFacts, read_facts
 from .variables import saves_path
 
 #: What would make a run write or store something, or treat the node as if kube-proxy and Felix were stopped.
@@ -90,14 +91,16 @@ class _PreviewHost:
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]
-        request = PreviewRequest(params, concerned, files, any(refused.values()))
+        request = PreviewRequest(params, concerned, files, any(refused.values()), facts.empty_pools)
         response = (json.loads(json.dumps(preview(request, state))) if state
                     else self._node.command("preview", {"request": json.dumps(request)}))
         if response.get("failed"):
             return dict.fromkeys(params, response)
         results = {name: {**rewrite_messages(result, options[name].name_variables), REFUSED_EFFECTS: refused[name]}
                    for name, result in response["modules"].items()}
-        next(iter(results.values()))["warnings"] += warnings
+        first = next(iter(results.values()))
+        first["warnings"] += warnings
+        first[REMARKS] = host_remarks(facts, response)
         return {**results, OUTLOOK: response[OUTLOOK]} if OUTLOOK in response else results
 
     def _refused(self) -> list[str]:

@@ -27,6 +27,7 @@ from ...common.files import file_errors, write_private
 from ...common.settings import Variables
 from ...common.templating import as_text
 from ...common.vault import use_vault_passwords
+from ..proposal.calico_changes import CalicoChanges
 from ..proposal.proposal import Manifests, Proposal, propose, read_manifests
 from .scope import SERVICE_KINDS, ObjectDifference, difference, narrowed
 from .stored import FACTS_FILE, NODES_FILE, OBJECT_FILES, PreviewFacts
@@ -91,7 +92,8 @@ class PreviewInput:
         notes = [*proposal.notes, *([_RESTART] if "ConfigMap" in objects.changed_kinds else ()),
                  *_new_overlaps(before, after, options)]
         facts = PreviewFacts(_manifests_of(proposal), proposal.placeholders, proposal.not_evaluated, notes,
-                             sorted(objects.changed_kinds), has_calico(items), pod_names([*before, *after]))
+                             sorted(objects.changed_kinds), has_calico(items), pod_names([*before, *after]),
+                             proposal.remarks, CalicoChanges(proposal.before, proposal.after).empty_pools())
         # Both sides have the markers, because a kind can be empty on one of them.
         parts = objects._replace(same=[*objects.same, *markers({*read, *kinds_read(items)})])
         files = {**dict(zip(OBJECT_FILES, parts)),

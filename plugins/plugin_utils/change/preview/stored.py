@@ -6,13 +6,19 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
+
+from ..proposal.objects import ObjectKey
+from ..proposal.remarks import Remark, read_remark
 
 #: The cluster files with the fields of ``ObjectDifference``, and the file with the Nodes.
 OBJECT_FILES = ("same.json.gz", "before.json.gz", "after.json.gz")
 NODES_FILE = "nodes.json.gz"
 FACTS_FILE = "facts.json"
+#: The key of a recorded result that has the remarks about its host.
+REMARKS = "remarks"
 
 
 class PreviewFacts(NamedTuple):
@@ -28,8 +34,23 @@ class PreviewFacts(NamedTuple):
     changed_kinds: list[str]
     has_calico: bool
     pod_names: dict[str, str]
+    #: Those about all hosts.
+    remarks: Sequence[Remark]
+    #: The networks of the deleted pools that have no pods.
+    empty_pools: Sequence[str]
+
+    @property
+    def changing(self) -> list[dict[str, Any]]:
+        """The manifests that change their object."""
+        return [manifest for manifest in self.manifests if manifest["action"] != "unchanged"]
+
+
+def key_in(manifest: Mapping[str, Any]) -> ObjectKey:
+    """Return the object of an item of ``PreviewFacts.manifests``."""
+    return ObjectKey(manifest["kind"], manifest["namespace"], manifest["name"])
 
 
 def read_facts(folder: str) -> PreviewFacts:
     """Return the facts in the directory of a preview. Raises ``OSError``."""
-    return PreviewFacts(*json.loads(Path(folder, FACTS_FILE).read_bytes()))
+    facts = PreviewFacts(*json.loads(Path(folder, FACTS_FILE).read_bytes()))
+    return facts._replace(remarks=list(map(read_remark, facts.remarks)))

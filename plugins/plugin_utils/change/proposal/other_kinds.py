@@ -9,7 +9,6 @@ import json
 
 import yaml
 
-from ....module_utils.cluster.calico_locks import CALICO_V3
 from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION, PROXY_CONFIG_KEY
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.messages import short_repr
@@ -25,6 +24,9 @@ _IMMUTABLE = {"EndpointSlice": ("addressType",), "Node": ("spec.podCIDR", "spec.
               "Pod": ("spec.nodeName", "spec.hostNetwork"), "IPPool": ("spec.cidr", "spec.blockSize")}
 _REQUIRED = {"EndpointSlice": "addressType", "IPPool": "spec.cidr"}
 _MAX_ENDPOINTS = 1000
+TUNNEL_FIELDS = ("vxlanMode", "ipipMode")
+#: The creation time of a new object. It is later than all others, and the same in each run.
+_YOUNGEST = "9999-12-31T23:59:59Z"
 
 
 def stored_object(manifest: Manifest, requested: ApiObject, live: ApiObject | None, notes: list[str]) -> ApiObject:
@@ -32,14 +34,17 @@ def stored_object(manifest: Manifest, requested: ApiObject, live: ApiObject | No
     kind = manifest.key.kind
     if kind in _REQUIRED and not value_at(requested, *_REQUIRED[kind].split(".")):
         raise RejectedField(_REQUIRED[kind], "is missing")
-    # Calico's storage group checks only the types of fields.
-    if live and (kind != "IPPool" or manifest.body["apiVersion"] == CALICO_V3):
+    if live:
         _check_immutable(kind, requested, live)
+    if kind == "IPPool" and all(spec_of(requested).get(name) not in (None, "", "Never") for name in TUNNEL_FIELDS):
+        raise RejectedField("spec.ipipMode", "cannot be enabled together with spec.vxlanMode. Set one to Never")
+    if kind == "FelixConfiguration":
+        return _stored_felix_configuration(requested, live)
     if kind == "EndpointSlice":
         return _stored_slice(requested)
     if kind == "Pod":
         floating_ips(requested)
-    if kind == "ConfigMap" and not _has_valid_configuration(requested):
+    if kind == "ConfigMap" and proxy_configuration(requested) is None:
         notes.append(f"{manifest.key.title} has no valid YAML in its key {PROXY_CONFIG_KEY}. A kube-proxy that reads "
                      "this key will not start")
     return requested
@@ -65,6 +70,16 @@ def _check_immutable(kind: str, requested: ApiObject, live: ApiObject) -> None:
         raise RejectedField("data", f"cannot change, because the object is immutable. {RECREATE}")
     if kind == "Pod" and spec_of(requested).get("hostNetwork") and not spec_of(live).get("hostNetwork"):
         raise RejectedField("spec.hostNetwork", f"cannot change. {RECREATE}")
+
+
+def _stored_felix_configuration(requested: ApiObject, live: ApiObject | None) -> ApiObject:
+    """Return the object with its age, which decides among selectors, and with the default of Calico's CRD."""
+    created = value_at(live, "metadata", "creationTimestamp") if live else _YOUNGEST
+    metadata = {**requested["metadata"], **({"creationTimestamp": created} if created else {})}
+    # An object without the field comes from an older CRD, which has no default.
+    has_default = live is None or "nftablesMode" in spec_of(live)
+    return {**requested, "metadata": metadata,
+            "spec": {**({"nftablesMode": "Auto"} if has_default else {}), **spec_of(requested)}}
 
 
 def _stored_slice(requested: ApiObject) -> ApiObject:
@@ -93,8 +108,10 @@ def _check_addresses(addresses: list[str] | None, address_type: str, field: str)
             raise RejectedField(f"{field}[{index}]", f"{address} is not of the addressType {address_type}")
 
 
-def _has_valid_configuration(config_map: ApiObject) -> bool:
+def proxy_configuration(config_map: ApiObject) -> ApiObject | None:
+    """Return the configuration in kube-proxy's ConfigMap; None if it is missing or invalid."""
     try:
-        return isinstance(parse_yaml(value_at(config_map, "data", PROXY_CONFIG_KEY).encode(), True)[0], dict)
+        configuration = parse_yaml(value_at(config_map, "data", PROXY_CONFIG_KEY).encode(), True)[0]
     except (yaml.YAMLError, ValueError, TypeError, AttributeError, IndexError, RecursionError):
-        return False
+        return None
+    return configuration if isinstance(configuration, dict) else None

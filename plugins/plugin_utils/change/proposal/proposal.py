@@ -27,6 +27,7 @@ from .services import stored_service
 from .sources import source_remarks
 from .store import ObjectStore, service_of
 from .tools import Tool
+from .unevaluated import open_remarks
 from .worst import ToolComparison, ToolRun, Traffic, comparable
 
 __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
@@ -136,6 +137,7 @@ class _Proposer:
         placeholders = {**(self._allocator.placeholders if "Service" in self._manifests.kinds else {}),
                         **self._controllers.new_pods.placeholders}
         before = self._store.with_replacements(self._controllers.slices.baseline)
+        self._remarks += open_remarks(self._edits, before, after, self._manifests.unchanged)
         not_evaluated = [f"{edit.key.title} ({edit.file})" for edit in self._edits if not edit.is_evaluated]
         return Proposal(before, after, self._changes, placeholders, not_evaluated,
                         list(dict.fromkeys(self._notes)), list(dict.fromkeys(self._remarks)))
@@ -245,8 +247,6 @@ class _Proposer:
             return list(filter(None, (service_of(key, old), service_of(key, new))))
         if key.kind == "ConfigMap":
             self._notes.append(f"The change of {key.title} takes effect only when kube-proxy restarts on a node")
-        if key.kind == "Node" and new is None:
-            self._notes.append(f"The pods of {key.title} are deleted with it. That effect is not shown")
         if key.kind == "Node" and labels_of(old).get(ZONE_LABEL) != labels_of(new).get(ZONE_LABEL):
             services = self._controllers.slices.services_with_hints()
             if services:

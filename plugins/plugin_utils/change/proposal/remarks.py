@@ -5,10 +5,13 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 from ....module_utils.text_enum import TextEnum
 from .objects import ObjectKey
+
+_NOT_EVALUATED = "the effect on traffic is not evaluated"
 
 
 class RemarkLevel(TextEnum):
@@ -23,7 +26,7 @@ class RemarkLevel(TextEnum):
 
 
 class Remark(NamedTuple):
-    """One statement for the summary. Alone, its line is ``<title of the object>: <text>``, with the warning below it."""
+    """One statement for the summary. Alone, its line is ``<title of the object>: <text>``, with the warning."""
 
     level: RemarkLevel
     #: What changes, without the object's name, such as ``spec.addresses changes``.
@@ -35,3 +38,14 @@ class Remark(NamedTuple):
     #: ``namespace/name`` of the Services that it is about. If each of them has a line, the warning joins these lines,
     #: and the remark gets none. A loss or a warning joins red lines if there are any, and a loss joins no others.
     services: tuple[str, ...] = ()
+
+
+def unknown_remark(key: ObjectKey, file: str, text: str, reason: str = "") -> Remark:
+    """Return the remark about a change that is not evaluated. ``reason``: how it can affect traffic."""
+    return Remark(RemarkLevel.UNKNOWN, text, f"{_NOT_EVALUATED}; {reason}" if reason else _NOT_EVALUATED, key, file)
+
+
+def read_remark(fields: Sequence[Any]) -> Remark:
+    """Return a remark that was stored as JSON."""
+    level, text, warning, key, file, services = fields
+    return Remark(RemarkLevel(level), text, warning, ObjectKey(*key), file, tuple(services))

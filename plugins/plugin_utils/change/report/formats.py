@@ -14,7 +14,7 @@ from ....module_utils.netfilter.diff_entry import DiffEntry
 from ...common.report.changes import format_changes, format_options
 from ...common.report.groups import Group
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.markdown import as_text, bullets, code_block, section, table, warnings_section
+from ...common.report.markdown import as_text, bullets, code_block, document, section, table, warnings_section
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
 from .fleet import Fleet
@@ -25,8 +25,10 @@ _HEADER = ("nodes", "module", "changes")
 _MAX_WIDTH = 40
 #: Number of chains and sets that a line of details names.
 _MAX_NAMES = 6
-#: Number of lines that the terminal shows of each list of a preview.
+#: Number of lines that the terminal shows of each list of a preview, and plan.md of what is refused.
 _MAX_LINES = 10
+#: GitHub shows no summary of a job that is larger than 1 MiB.
+_MAX_BYTES = 1_000_000
 WINDOW_NOTE = "The plan was made with these settings. Give apply the same inventory, limit and variables."
 _NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a node, or refuses it with nodenet_strict. "
             "Leave it out with nodenet_hosts, or set node_name if it is a node")
@@ -50,11 +52,11 @@ def format_lines(fleet: Fleet) -> dict[str, bool]:
 
 def format_preview(preview: PreviewReport | None) -> list[str]:
     """Return the lines about the manifests of a preview for the terminal; none for a plan."""
-    sections = {**preview.sections(with_unchanged=False), "REFUSED": preview.refused} if preview else {}
+    sections = {**preview.sections(), "REFUSED": preview.refused} if preview else {}
     lines = []
     for title, texts in sections.items():
         if texts:
-            more = [f"  and {len(texts) - _MAX_LINES} more in plan.md"] if len(texts) > _MAX_LINES else []
+            more = [f"  and {len(texts) - _MAX_LINES} more in plan.json"] if len(texts) > _MAX_LINES else []
             lines += [f"{title}:", *(printable(f"  {text}") for text in texts[:_MAX_LINES]), *more]
     return ["", *lines] if lines else []
 
@@ -72,13 +74,14 @@ def format_movement(fleet: Fleet) -> str:
     return f"{moved}. Apply reads them again"
 
 
-def format_summary(fleet: Fleet) -> str:
+def format_summary(fleet: Fleet, preview: PreviewReport | None = None) -> str:
     """Return the number of hosts with changes, without changes and with errors."""
     unchanged = sum(len(group.hosts) for group in fleet.groups if not group.changed)
     total = unchanged + len(fleet.changed_hosts) + len(fleet.failed)
     failed = f", {len(fleet.failed)} failed" if fleet.failed else ""
     nodes = "1 node" if total == 1 else f"{total} nodes"
-    return f"{nodes}: {len(fleet.changed_hosts)} to change, {unchanged} unchanged{failed}"
+    caveat = f"{preview.caveat.capitalize()}. " if preview and preview.caveat else ""
+    return f"{caveat}{nodes}: {len(fleet.changed_hosts)} to change, {unchanged} unchanged{failed}"
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
@@ -103,7 +106,7 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
             lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
     lines += section("Moved endpoints",
                      bullets(f"{name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())))
-    return "\n".join(lines) + "\n"
+    return document(lines, _MAX_BYTES, "plan.json has the whole summary. For the rest, plan fewer hosts or changes.")
 
 
 def plan_data(fleet: Fleet) -> dict[str, Any]:
@@ -131,9 +134,12 @@ def group_data(fleet: Fleet) -> list[dict[str, Any]]:
 
 
 def _heading(fleet: Fleet, preview: PreviewReport | None) -> list[str]:
-    lines = ["# Preview" if preview else "# Plan", "", format_summary(fleet) + ".", ""]
-    for text in preview.refused if preview else ():
+    lines = ["# Preview" if preview else "# Plan", "", format_summary(fleet, preview) + ".", ""]
+    refused = preview.refused if preview else []
+    for text in refused[:_MAX_LINES]:
         lines += [f"> **Refused:** {as_text(text)}.", ""]
+    if len(refused) > _MAX_LINES:
+        lines += [f"> **Refused:** {len(refused) - _MAX_LINES} more, which plan.json lists.", ""]
     return lines
 
 

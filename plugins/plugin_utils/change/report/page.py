@@ -28,9 +28,10 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Seque
         for module in group.modules:
             for text in format_options(module.option_changes):
                 options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
-    return Page("Preview" if preview else "Plan", format_summary(fleet), about, PLAN, fleet.groups, failed,
-                fleet.warnings, traffic_title="What changes for traffic", rules_title="Changed rules",
-                rest="The file plan.md has all of them.", template=Path(__file__).with_name("plan.html.j2"),
+    return Page("Preview" if preview else "Plan", format_summary(fleet, preview), about, PLAN, fleet.groups,
+                failed, fleet.warnings, traffic_title="What changes for traffic", rules_title="Changed rules",
+                rest="The file plan.md has all of them, up to 1 MB.",
+                template=Path(__file__).with_name("plan.html.j2"),
                 sections={"options": options, "first_warnings": first_warnings(fleet), "window": window,
                           "window_note": WINDOW_NOTE, "changes": fleet.changes,
                           "refused": preview.refused if preview else (),

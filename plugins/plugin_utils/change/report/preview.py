@@ -6,23 +6,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import filterfalse
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ....module_utils.finding import OK
+from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import read_result, read_results
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, Case
 from ...common.report.results import OUTLOOK, REFUSED_EFFECTS
-from ...common.report.traffic import Change, read_traffic
+from ...common.report.traffic import read_traffic
 from ...common.report.values import first_of
-from ..preview.stored import PreviewFacts, read_facts
+from ..preview.stored import REMARKS, key_in, read_facts
+from ..proposal.remarks import Remark, RemarkLevel, read_remark
 from .fleet import Fleet
+from .lines import SummaryLine
+from .remark_lines import remark_text, with_remarks
 
-_REFUSED, _UNCHANGED = "refused", "unchanged"
-_WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Pod")
+_REFUSED = "refused"
+_NOTHING_EVALUATED = "nothing was evaluated"
+#: Reports list this many notes. plan.json has all.
+_MAX_NOTES = 10
 
 
 class Refusal(NamedTuple):
@@ -38,16 +43,32 @@ class PreviewReport:
     """The manifests of a preview, and what they do that is refused."""
 
     def __init__(self, folder: str, results: Path, fleet: Fleet) -> None:
-        """``folder``: see ``preview/stored.py``. Raises ``ReportError``."""
-        self._facts: PreviewFacts = read_facts(folder)
+        """Add the remarks to the summary of ``fleet``.
+
+        ``folder``: see ``preview/stored.py``. Raises ``ReportError``.
+        """
+        self._facts = read_facts(folder)
+        of_hosts = {host: read_results(results / host) for host in fleet.hashes}
+        self._remarks = {**dict.fromkeys(self._facts.remarks), **_remarks_of(of_hosts)}
+        fleet.changes = with_remarks(fleet.changes, self._remarks, list(fleet.hashes))
+        if self.caveat:
+            fleet.changes.insert(0, SummaryLine(f"{self.caveat}: the manifests have only kinds whose effect on the "
+                                                "rules is not computed", list(fleet.hashes)))
         self._hosts: dict[Refusal, list[str]] = {}
         for line in fleet.refused:
             if line.is_loss:
-                files = (file for service in line.services or [""] for file in self._files(service))
+                files = line.files or (file for service in line.services or [""] for file in self._files(service))
                 self._hosts[Refusal(line.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(line.hosts)
-        for host in fleet.hashes:
-            for refusal in dict.fromkeys(self._refusals(results / host)):
+        for host, of_host in of_hosts.items():
+            for refusal in dict.fromkeys(self._refusals(of_host, read_result(results / host / f"{OUTLOOK}.json"))):
                 self._hosts.setdefault(refusal, []).append(host)
+        self._refuse_unknown([host for host, of_host in of_hosts.items()
+                              if any(Effect.UNKNOWN in result[REFUSED_EFFECTS] for result in of_host.values())])
+
+    @property
+    def caveat(self) -> str:
+        """What the report must say first; usually empty."""
+        return _NOTHING_EVALUATED if self._facts.not_evaluated and not self._facts.manifests else ""
 
     @property
     def refused(self) -> list[str]:
@@ -60,15 +81,17 @@ class PreviewReport:
         files = dict.fromkeys(file for refusal in self._hosts for file in refusal.files)
         return f"Refused effects of {first_of(files)}" if self._hosts else ""
 
-    def sections(self, with_unchanged: bool = True) -> dict[str, list[str]]:
+    def sections(self) -> dict[str, list[str]]:
         """Return the lines about the manifests by title. Titles without lines are left out."""
         facts = self._facts
-        manifests = sorted(facts.manifests, key=lambda manifest: manifest["action"] == _UNCHANGED)
+        with_line = {f"{remark.key.title} ({remark.file})" for remark in facts.remarks}
+        harmless = sum(title not in with_line for title in facts.not_evaluated)
         sections = {
-            "Manifests": [f"{_title(manifest)}: {manifest['action']} ({manifest['file']})" for manifest in manifests
-                          if with_unchanged or manifest["action"] != _UNCHANGED],
+            "Manifests": [*(f"{_action(manifest)} ({manifest['file']})" for manifest in facts.changing),
+                          *_counted(len(facts.manifests) - len(facts.changing), "unchanged object")],
             "Placeholders": [f"{value} stands for {meaning}" for value, meaning in facts.placeholders.items()],
-            "Not evaluated": facts.not_evaluated, "Notes": facts.notes}
+            "Not evaluated": _counted(harmless, "harmless object"),
+            "Notes": [*facts.notes[:_MAX_NOTES], *_counted(len(facts.notes[_MAX_NOTES:]), "more note")]}
         return {title: lines for title, lines in sections.items() if lines}
 
     def data(self) -> dict[str, Any]:
@@ -83,23 +106,35 @@ class PreviewReport:
         yield from of_hosts
         by_file: dict[str, list[str]] = {}
         for manifest in self._facts.manifests:
-            by_file.setdefault(manifest["file"], []).append(f"{_title(manifest)}: {manifest['action']}")
+            by_file.setdefault(manifest["file"], []).append(_action(manifest))
+        for remark, hosts in self._remarks.items():
+            by_file.setdefault(remark.file, []).append(f"{remark_text(remark, hosts)}. Warning: {remark.warning}")
+        refused: dict[str, list[str]] = {}
+        for refusal in self._hosts:
+            for file in refusal.files:
+                refused.setdefault(file, []).append(self._line(refusal))
         for file, objects in by_file.items():
-            lines = [self._line(refusal) for refusal in self._hosts if file in refusal.files]
+            lines = refused.get(file)
             yield Case(file, FAILURE, _REFUSED, [*lines, *objects]) if lines else Case(file, "", OK, objects)
-        remarks = [f"{title}: {line}" for title, lines in self.sections().items() if title != "Manifests"
-                   for line in lines]
-        if remarks:
-            yield Case("notes", "", OK, remarks)
+        notes = [f"{title}: {line}" for title, lines in self.sections().items() if title != "Manifests"
+                 for line in lines]
+        if notes:
+            yield Case("notes", "", OK, notes)
 
     def _line(self, refusal: Refusal) -> str:
         where = "" if refusal.names_hosts else f" on {compact_hosts(self._hosts[refusal])}"
         return f"{first_of(refusal.files)}: {refusal.text}{where}"
 
-    def _refusals(self, folder: Path) -> Iterator[Refusal]:
-        results = read_results(folder)
+    def _refuse_unknown(self, refusing: list[str]) -> None:
+        for remark, hosts in self._remarks.items():
+            if remark.level == RemarkLevel.UNKNOWN and (its_hosts := [host for host in refusing
+                                                                      if hosts is None or host in hosts]):
+                text = f"{remark_text(remark)}, with an unknown effect"
+                self._hosts[Refusal(text, (remark.file,), names_hosts=hosts is None)] = its_hosts
+
+    def _refusals(self, results: Mapping[str, Any], outlook: Mapping[str, Any] | None) -> Iterator[Refusal]:
         fields = [(result.get("traffic"), result[REFUSED_EFFECTS]) for result in results.values()]
-        if joint := (read_result(folder / f"{OUTLOOK}.json") or {}).get("traffic"):
+        if joint := (outlook or {}).get("traffic"):
             fields = [(joint, [effect for traffic, effects in fields if traffic for effect in effects])]
         for traffic, effects in fields:
             if traffic and effects:
@@ -112,23 +147,16 @@ class PreviewReport:
         traffic = read_traffic(field)
         for effect in effects:
             changes = [change for change in traffic.changes if effect in change.effects]
-            for change in filterfalse(self._waits_for_pods, changes):
+            for change in changes:
                 yield Refusal(f"{change.subject} has the effect {effect}", self._files(change.service))
             if traffic.effects.get(effect, 0) > len(changes):
                 yield Refusal(f"more connections than a plan lists have the effect {effect}", self._files(None))
         if unfinished_of(field):
             yield Refusal(f"some effects are unknown ({unfinished_of(field)})", self._files(None))
 
-    def _waits_for_pods(self, change: Change) -> bool:
-        """Return whether a new service port only lacks endpoints, and the manifests can start its pods."""
-        namespace = change.service.partition("/")[0]
-        workloads = tuple(f"{kind} {namespace}/" for kind in _WORKLOADS)
-        return (not change.is_loss and {"dropped", "rejected"}.issuperset(change.effects)
-                and any(title.startswith(workloads) for title in self._facts.not_evaluated))
-
     def _files(self, service_port: str | None) -> tuple[str, ...]:
         """Return the files that change a Service; else those that change other objects. None stands for any change."""
-        changing = [manifest for manifest in self._facts.manifests if manifest["action"] != _UNCHANGED]
+        changing = self._facts.changing
         if service_port is not None:
             service = service_port.partition(":")[0]
             changing = ([manifest for manifest in changing if service in manifest["services"]]
@@ -137,5 +165,19 @@ class PreviewReport:
         return tuple(dict.fromkeys(manifest["file"] for manifest in changing or self._facts.manifests))
 
 
-def _title(manifest: Mapping[str, Any]) -> str:
-    return f"{manifest['kind']} {'/'.join(filter(None, (manifest['namespace'], manifest['name'])))}"
+def _remarks_of(results: Mapping[str, Mapping[str, Any]]) -> dict[Remark, list[str]]:
+    """Return the hosts by remark. ``results``: by host and module."""
+    hosts: dict[Remark, list[str]] = {}
+    for host, of_host in results.items():
+        for fields in (fields for result in of_host.values() for fields in result.get(REMARKS, ())):
+            hosts.setdefault(read_remark(fields), []).append(host)
+    return hosts
+
+
+def _action(manifest: Mapping[str, Any]) -> str:
+    return f"{key_in(manifest).title}: {manifest['action']}"
+
+
+def _counted(count: int, noun: str) -> list[str]:
+    """Return a line for things that only plan.json lists; none if there are none."""
+    return [f"{count} {noun}{'s' if count > 1 else ''}, which plan.json lists"] if count else []

@@ -25,7 +25,7 @@ def summarize(groups: Sequence[Group], outlooks: Mapping[str, Outlook]) -> list[
     lines = [*of_entries, *_by_text(_options(groups)), *connection_lines(unexplained), *_by_text(_gaps(changed))]
     named = {host for line in lines for host in line.hosts}
     if silent := [host for group, _traffic in changed for host in group.hosts if host not in named]:
-        lines.append(SummaryLine(f"no connection changes on {compact_hosts(silent)}", silent))
+        lines.append(SummaryLine(f"no connection changes on {compact_hosts(silent)}", silent, is_all_clear=True))
     return sorted(lines, key=lambda line: not line.is_loss)
 
 

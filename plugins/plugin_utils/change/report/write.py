@@ -50,7 +50,7 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
         _warn_about_calico(fleet, variables)
     fail_on = plan_fails_on(arguments["fail_on"])
     paths = _write_plan(fleet, dest, arguments["snapshot"], fail_on, arguments["window"], preview) if dest else {}
-    table, summary = format_table(fleet, arguments["details"]), format_summary(fleet)
+    table, summary = format_table(fleet, arguments["details"]), format_summary(fleet, preview)
     changes = format_lines(fleet)
     lines = [*changes, *([""] if changes else []), *table, *format_preview(preview), "", summary, *page_line(paths)]
     failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on))

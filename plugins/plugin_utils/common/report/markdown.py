@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 
-from ....module_utils.messages import printable
+from ....module_utils.messages import join_first, printable
 from .host_ranges import compact_hosts
 
 _markup = re.compile(r"""
@@ -17,6 +17,8 @@ _markup = re.compile(r"""
   | [{\[][+-]                                                # GitLab's inline diffs
   | ^(?:[>\[~] | (?:[-+=]+|\d+[.)])(?=\ |$))                 # what begins a block
 """, re.VERBOSE | re.IGNORECASE).finditer
+#: The notice about a cut names this many sections with titles of this length. Both copies of it fit into these bytes.
+_MAX_TITLES, _MAX_TITLE, _NOTICE_BYTES = 8, 100, 8000
 
 
 def as_text(text: object) -> str:
@@ -57,6 +59,34 @@ def code_block(language: str, lines: Iterable[str]) -> list[str]:
     content = list(map(printable, lines))
     fence = _fence("\n".join(content), 3)
     return [fence + language, *content, fence]
+
+
+def document(lines: Sequence[str], max_bytes: int, advice: str) -> str:
+    """Return the lines as a text. If it would be too large, it ends early, and says at both ends what is cut."""
+    text = "\n".join(lines) + "\n"
+    if len(text.encode()) <= max_bytes:
+        return text
+    kept: list[str] = []
+    room, fence = max_bytes - _NOTICE_BYTES, ""
+    for line in lines:
+        room -= len(line.encode()) + 1
+        if room < len(fence):
+            break
+        kept.append(line)
+        fence = _fence_after(line, fence)
+    rest = lines[len(kept):]
+    titles = [line[3:] for line in rest if line.startswith("## ") and len(line) <= _MAX_TITLE]
+    sections = f", with the sections {join_first(titles, _MAX_TITLES)}" if titles else ""
+    notice = f"> **Cut:** this file lacks its last {len(rest)} lines{sections}. {advice}"
+    return "\n".join([*kept[:2], notice, "", *kept[2:], fence, "", notice, ""])
+
+
+def _fence_after(line: str, fence: str) -> str:
+    """Return the fence of the code block that is open after a line; empty if there is none."""
+    if fence:
+        return "" if line == fence else fence
+    opening = re.fullmatch(r"(`{3,})\w*", line)
+    return opening[1] if opening else ""
 
 
 def _fence(content: str, minimum: int) -> str:

@@ -21,9 +21,9 @@ def test_both_groups_of_calico_name_the_same_pool(tmp_path):
     cluster = proposed(tmp_path, CALICO, pool(natOutgoing=True)).after
     changed = named(proposed(tmp_path, cluster, pool()).after, "pods", "IPPool")
     assert (changed["apiVersion"], changed["spec"]) == (V1, {"cidr": "10.244.0.0/16"})
-    with pytest.raises(ClusterFileError, match="spec.cidr: cannot change"):
-        proposed(tmp_path, cluster, pool(cidr="10.0.0.0/8"))
-    assert proposed(tmp_path, cluster, pool(V1, cidr="10.0.0.0/8")).changes[0].action == "changed"
+    for wider in (pool(cidr="10.0.0.0/8"), pool(V1, cidr="10.0.0.0/8")):
+        with pytest.raises(ClusterFileError, match="spec.cidr: cannot change"):
+            proposed(tmp_path, cluster, wider)
 
 
 def test_a_pool_without_calico_is_not_evaluated(tmp_path):

@@ -178,7 +178,7 @@ def test_a_large_plan_is_a_small_page(tmp_path: Path) -> None:
     assert 100_000 < len(html.encode()) < 3_000_000
     assert html.count("<svg") == 100
     for omitted in ("1500 more services", r"\d+ more changed chains"):
-        assert re.search(omitted + r"\. The file plan\.md has all of them\.", html)
+        assert re.search(omitted + r"\. The file plan\.md has all of them, up to 1 MB\.", html)
 
 
 def test_a_page_loads_nothing(tmp_path: Path) -> None:

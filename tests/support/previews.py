@@ -1,0 +1,64 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs a whole preview in this process, for nodes that are not read: from the manifests to the files of the report."""
+
+from __future__ import annotations
+
+import base64
+import json
+from pathlib import Path
+
+import yaml
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview import PreviewRequest, preview
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host_remarks import host_remarks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.input import PreviewInput
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import (
+    OBJECT_FILES,
+    REMARKS,
+    read_facts,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import ManifestSources
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import report_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import REFUSED_EFFECTS
+
+NODES = {"node1": ["192.0.2.11", "192.0.2.111"], "node2": ["192.0.2.12"]}
+
+
+def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), mode="iptables", modules=tuple(MODULES)):
+    """Return the result of ``plan_report``. The files of the report are in ``folder``."""
+    paths = {}
+    for name, documents in (("head", head), ("base", base), ("deleted", deleted)):
+        (folder / f"{name}.yml").write_text(yaml.safe_dump_all(documents))
+        paths[name] = [str(folder / f"{name}.yml")] if documents else []
+    reader = PreviewInput(ManifestSources(paths["head"], paths["deleted"], "", paths["base"]))
+    reader.read_manifests(None)
+    snapshot = reader.store(items, kinds_read(items), {"select": {}, "overlaps": "ignore"})
+    facts = read_facts(reader.folder)
+    files = [base64.b64encode(Path(reader.folder, name).read_bytes()).decode() for name in OBJECT_FILES]
+    for host, addresses in NODES.items():
+        given = {"cluster": "the cluster", "node_name": host, "families": ["ipv4"], "mode": mode}
+        params = {name: {**_defaults(name), **given} for name in modules}
+        request = PreviewRequest(params, modules, files, True, facts.empty_pools)
+        response = json.loads(json.dumps(preview(request, state_without_rules(host, addresses))))
+        results = {name: {**result, REFUSED_EFFECTS: refuse} for name, result in response["modules"].items()}
+        results[modules[0]][REMARKS] = host_remarks(facts, response)
+        (folder / "results" / host).mkdir(parents=True, exist_ok=True)
+        for name, result in {**results, "outlook": response.get("outlook") or {}}.items():
+            (folder / "results" / host / f"{name}.json").write_text(json.dumps(result))
+    report = report_plan({"results_dir": str(folder / "results"), "hosts": list(NODES), "errors": {}, "fail_on": [],
+                          "snapshot": snapshot, "window": {}, "details": False}, folder, {})
+    assert not report["failed_hosts"], report["table"]
+    return report
+
+
+def _defaults(module):
+    return {option: spec.get("default") for option, spec in MODULES[module].options.argument_spec().items()}
+
+
+def sentences(report, key="text"):
+    """Return text and warning of each line of the summary in which this key is set."""
+    return [f"{line['text']}. {line['warning']}" for line in report["changes"] if line[key]]

@@ -1,0 +1,94 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The remarks of a preview in its summary, its files and its exit code."""
+
+from __future__ import annotations
+
+import json
+from xml.etree import ElementTree
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.objects import ObjectKey
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.remarks import Remark, RemarkLevel
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.lines import SummaryLine
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_lines import with_remarks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
+from support.builders import endpoint_slice, service
+from support.previews import previewed, sentences
+from support.proposals import BASE, manifest
+
+CLUSTER = [*BASE, service(), endpoint_slice("10.244.1.10")]
+POLICY = manifest("NetworkPolicy", "deny", "networking.k8s.io/v1", spec={"podSelector": {}})
+PROXY = ("kube_nat_chains",)
+
+
+def test_a_remark_joins_the_line_of_its_service():
+    lines = [SummaryLine("a, b: gone", ["n"], True, services=["a", "b"]),
+             SummaryLine("c: moved", ["n"], services=["c"]),
+             SummaryLine("no connection changes on m", ["m"], is_all_clear=True)]
+    remarks = [Remark(level, "changed", warning, ObjectKey("Service", "", name), "file", (name,))
+               for level, name, warning in ((RemarkLevel.LOSS, "a", "with Helm"), (RemarkLevel.LOSS, "c", "it fails"),
+                                            (RemarkLevel.WARNING, "c", "slowly"), (RemarkLevel.WARNING, "d", "odd"))]
+    assert [line.plain_text for line in with_remarks(lines, dict.fromkeys(remarks), ["n", "m"])] == [
+        "LOSS: Service c: changed. Warning: it fails", "LOSS: a, b: gone. Warning: a: with Helm",
+        "Service d: changed. Warning: odd", "c: moved. Warning: slowly"]
+
+
+@pytest.mark.parametrize("refused", ["losses", "unknown"])
+def test_only_refusing_the_unknown_fails_on_a_policy(refused, tmp_path):
+    report = previewed(tmp_path, CLUSTER, [POLICY], refuse=[refused], modules=PROXY)
+    first, second = sentences(report)
+    assert first.startswith("nothing was evaluated") and sentences(report, "warning") == [second]
+    assert (tmp_path / "plan.md").read_text().splitlines()[2].startswith("Nothing was evaluated")
+    assert all("a policy can drop" in (tmp_path / f"plan.{suffix}").read_text() for suffix in ("md", "html", "xml"))
+    failing = [case.get("name") for case in ElementTree.parse(tmp_path / "plan.xml").iter("testcase")
+               if case.find("failure") is not None]
+    assert failing == ([str(tmp_path / "head.yml")] if refused == "unknown" else [])
+    assert bool(report["failure"]) == (refused == "unknown")
+
+
+def test_harmless_objects_are_counted(tmp_path):
+    secrets = [manifest("Secret", f"login-{number}") for number in range(157)]
+    report = previewed(tmp_path, CLUSTER, secrets, refuse=["unknown"], modules=PROXY)
+    markdown = (tmp_path / "plan.md").read_text()
+    assert not report["failure"] and not sentences(report, "warning")
+    assert "157 harmless objects" in markdown and "login" not in markdown
+    assert len(json.loads((tmp_path / "plan.json").read_text())["preview"]["not_evaluated"]) == 157
+
+
+def test_an_object_whose_module_is_switched_off_is_unknown(tmp_path):
+    pool = manifest("IPPool", "pods", "projectcalico.org/v3", spec={"cidr": "10.244.0.0/16", "natOutgoing": True})
+    report = previewed(tmp_path, [*CLUSTER, pool], [{**pool, "spec": {**pool["spec"], "natOutgoing": False}}],
+                       refuse=["unknown"], modules=PROXY)
+    assert report["failure"] and "calico_masq is switched off" in sentences(report, "warning")[0]
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("knows_pods", [True, False])
+def test_deleting_a_pool_is_no_loss_if_it_is_known_to_be_empty(knows_pods, tmp_path):
+    used, old = (manifest("IPPool", name, "projectcalico.org/v3", spec={"cidr": cidr, "natOutgoing": True})
+                 for name, cidr in (("used", "10.244.0.0/16"), ("old", "10.250.0.0/16")))
+    items = [*CLUSTER, used, old]
+    if not knows_pods:
+        items = [item for item in items if item["kind"] != "Pod"]
+    report = previewed(tmp_path, items, deleted=[old], modules=("calico_masq",))
+    assert any("pool 10.250.0.0/16 is removed" in line for line in sentences(report))
+    assert bool(report["failure"]) != knows_pods
+
+
+@pytest.mark.slow
+def test_a_large_preview_fits_into_a_summary_of_github_and_keeps_its_loss(tmp_path):
+    policies = [{**POLICY, "metadata": {"name": f"{'long' * 30}-{number}"}} for number in range(6000)]
+    previewed(tmp_path, CLUSTER, [*policies, endpoint_slice()], refuse=["losses", "unknown"], modules=PROXY)
+    markdown = (tmp_path / "plan.md").read_bytes()
+    assert 900_000 < len(markdown) < 2 ** 20
+    assert b"**Cut:**" in markdown[:1000] and b"- **Loss:** default/web" in markdown[:10_000]
+
+
+def test_a_cut_closes_its_code_block_and_names_what_is_missing():
+    lines = ["# Plan", "", *code_block("diff", ["+ä```"] * 9000), "", "## node2"]
+    text = document(lines, 20_000, "Advice.")
+    assert len(text.encode()) <= 20_000 and text.count("````") == 2
+    assert text.endswith("lines, with the sections node2. Advice.\n")
+    assert document(lines, 10 ** 6, "Advice.") == "\n".join(lines) + "\n"
