@@ -13,6 +13,8 @@ description:
     API or from a file.
   - The playbooks of this collection need no other inventory. They read the cluster from the same source, unless
     C(nodenet_cluster_file), C(nodenet_cluster_api) or C(nodenet_cluster_objects) is set.
+  - A preview that gets C(nodenet_access=none) and C(nodenet_cluster_file) as extra variables needs no API. The hosts
+    are then the nodes in that file, if it has any.
   - The name of the source file must end with C(.nodenet.yml) or C(.nodenet.yaml).
   - C(ansible_host) is the first InternalIP of the node, which can be an IPv4 or an IPv6 address. If a node has no valid
     InternalIP, a warning appears, and Ansible connects to the name of the node.
@@ -122,10 +124,12 @@ from ansible.errors import AnsibleError, AnsibleParserError
 from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
 from ansible.utils.path import unfrackpath
 
+from ..filter.cluster_source import cluster_source
 from ..module_utils.cluster.fields import ObjectError
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import missing_kinds
 from ..module_utils.messages import one_line
+from ..plugin_utils.common.access import ACCESS, NO_ACCESS
 from ..plugin_utils.common.bundles.saves import saved_nodes
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.kubeconfig import split_paths
@@ -162,17 +166,32 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
         use_vault_passwords(loader)
         config = self._read_config_data(path)
         try:
-            source = self._source(config, path)
-            self._add_nodes(source, self._nodes(source, path, cache))
+            self._check_options(config)
+            if export := self._export_of_preview():
+                self._add_nodes(*export)
+            else:
+                source = self._source(path)
+                self._add_nodes(source, self._nodes(source, path, cache))
         except (ClusterFileError, ObjectError) as error:
             raise AnsibleParserError(str(error)) from None
 
-    def _source(self, config: Mapping[str, Any], path: str) -> dict[str, Any]:
-        """Return the option ``file`` or ``api`` of the module ``cluster_snapshot`` that reads the same cluster."""
+    def _check_options(self, config: Mapping[str, Any]) -> None:
         unknown = sorted(set(config) - set(self.get_options()))
         if unknown:
             # Ansible ignores them. A misspelt context would select another cluster.
             raise ClusterFileError(f"{one_line(unknown[0])} is not an option of the inventory plugin {self.NAME}")
+
+    def _export_of_preview(self) -> tuple[dict[str, Any], list[dict[str, Any]]] | None:
+        """Return the source and the nodes that replace the API in a preview without access, such as a CI job's."""
+        files = self._vars.get("nodenet_cluster_file")
+        if self.get_option("cluster") or self._vars.get(ACCESS) != NO_ACCESS or not files:
+            return None
+        source = cluster_source({"file": self.templar.template(files)})
+        items = _items_with_nodes(source["file"])
+        return (source, describe_nodes(", ".join(source["file"]), items)) if items else None
+
+    def _source(self, path: str) -> dict[str, Any]:
+        """Return the option ``file`` or ``api`` of the module ``cluster_snapshot`` that reads the same cluster."""
         options = {name: str(self.get_option(name)) for name in ("kubeconfig", "context") if self.get_option(name)}
         if "kubeconfig" in options:
             options["kubeconfig"] = os.pathsep.join(_existing("kubeconfig", one, path)
@@ -255,14 +274,18 @@ def _existing(option: str, given: str, source_file: str) -> str:
     return path
 
 
+def _items_with_nodes(paths: list[str]) -> list[Any]:
+    """Return objects among which are the Nodes of some files; none if these have no Node."""
+    items = load_cluster(paths)
+    if missing_kinds(items, ["Node"]):
+        # Some support bundles have only the files of a node.
+        return [{"kind": "Node", "metadata": {"name": name}} for path in paths for name in saved_nodes(path)]
+    return items
+
+
 def _read_nodes(source: Mapping[str, Any]) -> list[dict[str, Any]]:
     if "file" in source:
-        items = load_cluster(source["file"])
-        if missing_kinds(items, ["Node"]):
-            # Some support bundles have only the files of a node.
-            items = [{"kind": "Node", "metadata": {"name": name}} for path in source["file"]
-                     for name in saved_nodes(path)]
-        return describe_nodes(", ".join(source["file"]), items)
+        return describe_nodes(", ".join(source["file"]), _items_with_nodes(source["file"]))
     connection = dict(source["api"])
     timeout = connection.pop("timeout", _TIMEOUT)
     try:
