@@ -11,8 +11,8 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.job_variables import job_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import job_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import warn_about_unknown
 

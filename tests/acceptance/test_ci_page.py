@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 from live.binaries import binary
-from support.ci_jobs import FILES, PREVIEW_FILES, Job
+from support.ci_jobs import FILES, PREVIEW_FILES, Job, commit
 from support.cluster_api import PATHS, TOKEN, tls_api_server
 from support.fleet import cluster
 from support.node import node
@@ -76,9 +76,12 @@ def test_the_job_preview_fails_a_manifest_without_access(new_repository, tmp_pat
     write_files(repository, {
         "prod/hosts.yml": {"nodes": {"hosts": {"node1": None}, "vars": {
             "nodenet_cluster_api": {}, "ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "missing"}}},
-        "cluster.json": json.dumps(export), "manifests/web.yml": {**export["items"][2], "endpoints": []}})
+        "cluster.json": json.dumps(export), "manifests/web.yml": export["items"][2]})
+    commit(repository, "refs/remotes/origin/main")
+    write_files(repository, {"manifests/web.yml": {**export["items"][2], "endpoints": []}})
+    commit(repository)
     job = Job(repository, "github", "preview")
-    job.run(succeeds=False)
+    assert "has no base" not in job.run(succeeds=False, GITHUB_BASE_REF="main")
     assert re.search("Refused:.* manifests/web.yml: .* no endpoints are left", job.summary.read_text())
     assert [path.name for path in job.artifacts()] == ["plan.html", "plan.json", "plan.md", "plan.xml"]
 

@@ -18,6 +18,7 @@ from support.user_repository import write_files
 
 FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
 PREVIEW_FILES = {ci: name.replace("nodenet.yml", "nodenet-preview.yml") for ci, name in FILES.items()}
+_NOT_INHERITED = ("ANSIBLE", "MOLECULE", "GITHUB_", "CI_", "KUBE", "K8S_")
 
 
 class Step(NamedTuple):
@@ -38,10 +39,12 @@ class Job:
             steps = document["jobs"][name]["steps"]
             self.steps = [Step(step["run"], _with_secrets(step.get("env", {}), secrets), step.get("if") == "always()")
                           for step in steps if "run" in step]
+            self._main = self.steps[1]
             self._artifacts = [step["with"]["path"] for step in steps if "upload-artifact" in step.get("uses", "")]
         else:
             job = document[f"nodenet-{name}"]
-            variables = {**job.get("variables", {}), **secrets}
+            variables = {**{name: _expanded(text) for name, text in job.get("variables", {}).items()}, **secrets}
+            self._main = Step("\n".join(job["script"]), variables)
             self.steps = [Step("\n".join(job["before_script"] + job["script"]), variables),
                           *(Step(commands, variables, True) for commands in job.get("after_script", ()))]
             self._artifacts = job["artifacts"]["paths"]
@@ -49,10 +52,16 @@ class Job:
         self.runner = repository.parent / "runner"
         self.summary = self.runner / "summary.md"
 
-    def run(self, succeeds: bool = True) -> str:
-        """Run the steps, and return their output."""
-        environment, output, failed = self._environment(), "", False
-        for step in self.steps:
+    def run(self, succeeds: bool = True, installs: bool = True, **of_runner: str) -> str:
+        """Run the steps, and return their output. ``of_runner``: the variables that the CI system defines.
+
+        Without ``installs``, only the main step runs, with the collection of the tests.
+        """
+        environment, output, failed = {**self._environment(), **of_runner}, "", False
+        if not installs:
+            (self.repository / ".nodenet-ci/collections/ansible_collections/metal").symlink_to(
+                Path(os.environ["ANSIBLE_COLLECTIONS_PATH"], "ansible_collections/metal"))
+        for step in self.steps if installs else [self._main]:
             if failed and not step.runs_after_failure:
                 continue
             done = subprocess.run(["bash", "-eo", "pipefail", "-c", step.commands], cwd=self.repository, text=True,
@@ -84,13 +93,31 @@ class Job:
             link.symlink_to(target)
         (self.runner / "tmp").mkdir(exist_ok=True)
         self.summary.write_text("")
-        return {**{name: text for name, text in os.environ.items() if not name.startswith(("ANSIBLE", "MOLECULE"))},
+        return {**{name: text for name, text in os.environ.items() if not name.startswith(_NOT_INHERITED)},
                 "PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}", "PIP_NO_INDEX": "1", "NO_COLOR": "1",
                 "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false", "ANSIBLE_HOME": str(self.runner / "ansible"),
                 "TMPDIR": str(self.runner / "tmp"), "GITHUB_STEP_SUMMARY": str(self.summary)}
+
+
+def _expanded(text: str) -> str:
+    """Return a variable of GitLab, which replaces the names of others. None of these is set."""
+    return re.sub(r"\$(?:(\$)|\w+|\{\w+\})", lambda match: match[1] or "", text)
 
 
 def _with_secrets(variables: dict[str, str], secrets: dict[str, str]) -> dict[str, str]:
     """Return the variables of a step of GitHub, where a secret that is not set is an empty text."""
     return {name: re.sub(r"\$\{\{ secrets\.(\w+) \}\}", lambda found: secrets.get(found[1], ""), text)
             for name, text in variables.items()}
+
+
+def git(repository: Path, *arguments: str) -> None:
+    """Run git in a repository."""
+    subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.com", *arguments], cwd=repository,
+                   check=True)
+
+
+def commit(repository: Path, reference: str = "HEAD") -> None:
+    """Commit all files, and let a reference point to that commit."""
+    git(repository, "add", "--all")
+    git(repository, "commit", "--quiet", "--allow-empty", "--message=Change the files")
+    git(repository, "update-ref", reference, "HEAD")

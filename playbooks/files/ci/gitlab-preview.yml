@@ -5,13 +5,16 @@
 nodenet-preview:
   # Select the same kind of pipeline as your other jobs: for branches or for merge requests.
   rules:
-    - if: $CI_COMMIT_BRANCH
+    - if: $CI_COMMIT_BRANCH && $CI_COMMIT_BRANCH != $CI_DEFAULT_BRANCH
   needs: []
   tags: [nodenet-molecule]
   timeout: 30 minutes
   variables:
+    GIT_DEPTH: "0"
     ANSIBLE_INVENTORY: "inventory.yml"
     NODENET_VARIABLES: "{}"
+    # Prints the manifests, if they need rendering. It runs in each directory of nodenet_proposed.
+    NODENET_COMMAND: ""
   before_script:
     - |
       python3 -m venv .nodenet-ci
@@ -22,13 +25,46 @@ nodenet-preview:
     - |
       export PATH="$PWD/.nodenet-ci/bin:$PATH" ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
       secrets=$(mktemp -d)
-      trap 'rm -rf "$secrets"' EXIT
+      trap 'rm -rf "$secrets" .nodenet-job' EXIT
       if [ -n "${NODENET_TEST_VAULT_PASSWORD:-}" ]; then
         printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
         export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
       fi
+      rm -rf .nodenet-job nodenet-preview/plan.*
+      mkdir .nodenet-job
+      target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
+      if [ -n "$target" ]; then
+        if ! base=$(git merge-base HEAD "refs/remotes/origin/$target"); then
+          echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2
+          exit 1
+        fi
+        git worktree add --quiet --force --detach .nodenet-job/base "$base"
+      fi
+      python3 - <<'EOF'
+      import json, os, subprocess, sys
+      from urllib.parse import quote
+
+      def manifests(side, path):
+          source = f".nodenet-job/base/{path}" if side == "base" else path
+          if not (command := os.environ.get("NODENET_COMMAND")):
+              return source
+          with open(f".nodenet-job/{side}-{quote(path, safe='')}.yml", "wb") as output:
+              if not os.path.isdir(source) or subprocess.call(["bash", "-eo", "pipefail", "-c", command],
+                                                              cwd=source, stdout=output):
+                  sys.exit(f"NODENET_COMMAND cannot render the directory {path} of the {side}.")
+          return output.name
+
+      paths = json.loads(os.environ["NODENET_VARIABLES"]).get("nodenet_proposed") or []
+      paths = paths.split(",") if isinstance(paths, str) else paths
+      in_base = [path for path in paths if os.path.exists(f".nodenet-job/base/{path}")]
+      for path in sorted({*paths} - {*in_base}):
+          print(f"{path} has no base, so all its manifests are compared with the cluster.")
+      with open(".nodenet-job/sides.json", "w") as sides:
+          json.dump({"nodenet_proposed": [manifests("head", path) for path in paths],
+                     "nodenet_proposed_base": [manifests("base", path) for path in in_base]}, sides)
+      EOF
       ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-preview -e nodenet_access=none \
-        -e "$NODENET_VARIABLES"
+        -e "$NODENET_VARIABLES" -e @.nodenet-job/sides.json
   after_script:
     - if [ -f nodenet-preview/plan.md ]; then cat nodenet-preview/plan.md; fi
   artifacts:

@@ -132,6 +132,20 @@ def test_the_preview_is_added_beside_edited_jobs_and_gets_no_secret(top, ci):
     assert (PREVIEW_FILES[ci] in additions.to_do[-1]) == (ci == "gitlab")
 
 
+def test_github_gets_no_expression_in_the_render_command(top):
+    with pytest.raises(RepositoryError, match=r"nodenet_proposed_command: .* cannot be used in a workflow"):
+        find_additions(top, "github", {"nodenet_proposed": ["."], "nodenet_proposed_command": "echo ${{ github.ref }}"})
+
+
+@pytest.mark.parametrize(("pipeline", "rule"), [
+    ("{}", "$CI_COMMIT_BRANCH && $CI_COMMIT_BRANCH != $CI_DEFAULT_BRANCH"),
+    ("test: {only: [merge_requests]}", '$CI_PIPELINE_SOURCE == "merge_request_event"')])
+def test_gitlab_does_not_compare_the_default_branch_with_itself(top, pipeline, rule):
+    write_files(top, {".gitlab-ci.yml": pipeline})
+    text = find_additions(top, "gitlab", {"nodenet_proposed": ["."]}).files[PREVIEW_FILES["gitlab"]]
+    assert yaml.safe_load(text)["nodenet-preview"]["rules"] == [{"if": rule}]
+
+
 def test_a_missing_archive_is_named(top):
     (top / ARCHIVE).unlink()
     [advice] = find_additions(top, "github").to_do

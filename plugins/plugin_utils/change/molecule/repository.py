@@ -20,19 +20,21 @@ from ....module_utils.messages import short_repr
 from ...common.cluster.yaml_documents import yaml_problem
 from ...common.files import COLLECTION
 from ...common.report.write import collection_version
+from .job_variables import RENDER_COMMAND
 
 _TEMPLATES = COLLECTION / "playbooks/files"
 _SCENARIO = "molecule/nodenet"
 _CI_FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
 _PREVIEW_FILES = {"github": ".github/workflows/nodenet-preview.yml", "gitlab": ".gitlab/nodenet-preview.yml"}
-#: The line of the preview's templates that has its variables.
-_VARIABLES = 'NODENET_VARIABLES: "{}"'
+#: The lines of the preview's templates that have its variables and the command that renders the manifests.
+_VARIABLES, _COMMAND = 'NODENET_VARIABLES: "{}"', 'NODENET_COMMAND: ""'
 #: The line of the templates that names the inventory.
 _INVENTORY = 'ANSIBLE_INVENTORY: "inventory.yml"'
-#: The rules of GitLab's first job in the template, and for a project that has merge request pipelines.
-_BRANCH_RULES = "    - if: $CI_COMMIT_BRANCH\n"
-_MERGE_REQUEST_RULES = ('    - if: $CI_PIPELINE_SOURCE == "merge_request_event"\n'
-                        "    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH\n")
+_IN_MERGE_REQUEST = '    - if: $CI_PIPELINE_SOURCE == "merge_request_event"\n'
+#: The rules of GitLab's jobs in the templates, and those for a project that has merge request pipelines.
+_MERGE_REQUEST_RULES = {
+    "    - if: $CI_COMMIT_BRANCH\n": f"{_IN_MERGE_REQUEST}    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH\n",
+    "    - if: $CI_COMMIT_BRANCH && $CI_COMMIT_BRANCH != $CI_DEFAULT_BRANCH\n": _IN_MERGE_REQUEST}
 _needs_merge_request = re.compile(
     r"""(==|=~)\s*["'/][^"'/]*merge_request|\$CI_MERGE_REQUEST_\w+\b(?!\s*== *null)""").search
 #: These test the texts of an entry of ``requirements.yml``: its name, source or type.
@@ -81,7 +83,7 @@ class Additions:
             raise RepositoryError(f"{name} is not valid YAML: {yaml_problem(error)}") from None
 
 
-def find_additions(top: Path, ci: object, preview: Mapping[str, Sequence[str]] | None = None) -> Additions:
+def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = None) -> Additions:
     """Return the scenario, and the files for a CI system, if any. Raises ``RepositoryError`` and ``OSError``.
 
     ``preview``: the variables of a job that previews manifests, if there is to be one.
@@ -106,13 +108,15 @@ def find_additions(top: Path, ci: object, preview: Mapping[str, Sequence[str]] |
     return additions
 
 
-def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Sequence[str]] | None) -> None:
-    rules = _MERGE_REQUEST_RULES if ci == "gitlab" and _has_merge_request_pipelines(additions) else _BRANCH_RULES
+def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Any] | None) -> None:
+    rules = _MERGE_REQUEST_RULES if ci == "gitlab" and _has_merge_request_pipelines(additions) else {}
     inventory = json.dumps(",".join(_inventory_paths(additions)), ensure_ascii=False)
 
     def content(template: str) -> str:
         text = (_TEMPLATES / f"ci/{template}.yml").read_text(encoding="utf-8")
-        return text.replace(_BRANCH_RULES, rules).replace(_INVENTORY, f"ANSIBLE_INVENTORY: {inventory}")
+        for of_branches, of_merge_requests in rules.items():
+            text = text.replace(of_branches, of_merge_requests)
+        return text.replace(_INVENTORY, f"ANSIBLE_INVENTORY: {inventory}")
 
     name, text = _CI_FILES[ci], content(ci)
     if preview:
@@ -121,15 +125,17 @@ def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Sequence[
             additions.kept.append(name)
         name, text = _PREVIEW_FILES[ci], content(f"{ci}-preview")
         text = text.replace(_VARIABLES, _preview_variables(additions, preview, " " * (12 if ci == "github" else 6)))
+        text = text.replace(_COMMAND, _preview_command(ci, preview.get(RENDER_COMMAND, "")))
     if not additions.add(name, text):
         raise RepositoryError(f"{additions.top / name} differs from the collection's file. To get a new one, move it "
                               "away")
 
 
-def _preview_variables(additions: Additions, given: Mapping[str, Sequence[str]], indent: str) -> str:
+def _preview_variables(additions: Additions, given: Mapping[str, Any], indent: str) -> str:
     """Return the entry with the extra variables of the preview. They replace the inventory's source of the cluster."""
     saves = ",".join(given.get("nodenet_saves", ()))
     values: dict[str, Any] = {"nodenet_refuse": ["losses"], **given}
+    values.pop(RENDER_COMMAND, None)
     values.update({"nodenet_saves": saves} if saves else {})
     values["nodenet_cluster_file"] = [saves] if saves else _setting_paths(additions, "cluster")
     for name in ("nodenet_proposed", "nodenet_proposed_deletions", "nodenet_cluster_file"):
@@ -143,6 +149,15 @@ def _preview_variables(additions: Additions, given: Mapping[str, Sequence[str]],
     values.update(nodenet_cluster_api=None, nodenet_cluster_objects=None)
     entries = f",\n{indent}".join(f"{json.dumps(name)}: {json.dumps(value)}" for name, value in values.items())
     return f"NODENET_VARIABLES: >-\n{indent}{{{entries}}}"
+
+
+def _preview_command(ci: str, command: str) -> str:
+    """Return the entry with the command that renders the manifests. The CI system must not expand any part of it."""
+    if ci == "github" and "${{" in command:
+        raise RepositoryError(f"{RENDER_COMMAND}: {short_repr(command)} cannot be used in a workflow, because GitHub "
+                              "would evaluate ${{. Put the command into a script")
+    text = command.replace("$", "$$") if ci == "gitlab" else command
+    return f"NODENET_COMMAND: {json.dumps(text, ensure_ascii=False)}"
 
 
 def _has_merge_request_pipelines(additions: Additions) -> bool:

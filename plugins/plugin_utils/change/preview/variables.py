@@ -8,8 +8,6 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from ansible.module_utils.common.validation import check_type_list
-
 from ...common.host_variables import variables_by_host
 from ...common.settings import Variables
 
@@ -58,15 +56,6 @@ def manifest_paths(variables: Variables, name: str) -> list[str]:
     if not isinstance(value, list) or not all(isinstance(path, str) and path for path in value):
         raise ValueError(f"{name}: the value is neither a path nor a list of paths. Put the manifests into files")
     return [os.path.expanduser(str(path)) for path in value]
-
-
-def job_variables(variables: Variables) -> dict[str, list[str]]:
-    """Return the variables that ``molecule_init`` gives the job of a preview; none if it is not asked for one."""
-    if not preview_variable(variables):
-        return {}
-    values = {name: manifest_paths(variables, name) for name in (APPLIED, DELETED, "nodenet_saves")}
-    values["nodenet_refuse"] = list(map(str, check_type_list(variables.get("nodenet_refuse") or [])))
-    return {name: value for name, value in values.items() if value}
 
 
 def saves_path(variables: Variables) -> str:
