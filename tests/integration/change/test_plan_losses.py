@@ -9,7 +9,13 @@ import json
 from contextlib import ExitStack
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
+from ansible_collections.metal.nodenet.playbooks.library import nodenet_module
+from ansible_collections.metal.nodenet.plugins.modules import (
+    calico_masq,
+    floating_ip,
+    kube_nat_chains,
+    service_loop_block,
+)
 from support.builders import endpoint_slice, service
 from support.change_window import FLOATING, NAMES, POOL, Window
 from support.fleet import cluster
@@ -74,6 +80,27 @@ def test_an_option_that_nobody_has_set_does_not_change(host, tmp_path):
     planned = host.module(check=True, **options, mappings=[{"external": FLOATING, "internal": "10.244.1.10"}])
     assert planned["changed"]
     assert "option_changes" not in planned
+
+
+@pytest.mark.parametrize("dataplane", ["nftables", pytest.param("iptables", marks=pytest.mark.slow)])
+def test_a_floating_ip_is_no_frontend_of_a_node_port(host, dataplane):
+    usual = {"families": ["ipv4"], "state_dir": "/nonexistent/plan"}
+    calico = {**usual, "dataplane": dataplane}
+    shop = service("shop", clusterIP="10.96.0.50", type="NodePort",
+                   ports=[{"name": "http", "port": 80, "nodePort": 30080}])
+
+    def proxy(*endpoints):
+        return {**usual, "mode": dataplane, "node_name": "node1", "nodeport_addresses": ["0.0.0.0/0"],
+                "services": [shop], "endpoint_slices": [endpoint_slice(*endpoints, service_name="shop")]}
+
+    for module, options in ((kube_nat_chains, proxy()), (service_loop_block, {**calico, "cidrs": ["10.96.0.0/12"]}), (
+            floating_ip, {**calico, "mappings": [{"external": FLOATING, "internal": "10.245.1.10"}]})):
+        assert not host.module(module=module, **options).get("failed")
+    runs = [{"module": "kube_nat_chains", "options": proxy("10.244.3.10")},
+            {"module": "service_loop_block", "options": {**calico, "cidrs": ["10.96.0.0/12", "10.245.0.0/16"]}}]
+    changes = host.run_module(nodenet_module, {"nodenet_module": "outlook", "runs": runs}, True)["traffic"]["changes"]
+    assert {(change["service"], change["loss"]) for change in changes if FLOATING in change["destination"]} == {
+        ("", True)}
 
 
 def with_shop(port):

@@ -185,7 +185,11 @@ def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
 
 def _goes_to_frontend(change: TrafficChange, comparison: _Comparison) -> bool:
     addresses = subtract(change.who.packets.destination, comparison.rules.before.local)
-    return is_translated(change) or not subtract(addresses, comparison.destinations.of_services)
+    if not subtract(addresses, comparison.destinations.of_services):
+        return True
+    # Other rules translate connections, too, such as those of floating IPs.
+    return is_translated(change) and any(any(_services_of_paths(comparison, rules, change))
+                                         for rules in (comparison.rules.after, comparison.rules.before))
 
 
 def _noticeable(shares: Shares, rules: RulesChange) -> Shares:
@@ -220,13 +224,18 @@ def _stays_in_pod(change: TrafficChange) -> bool:
 
 def _service_on_path(comparison: _Comparison, change: TrafficChange) -> str:
     """Return the service whose rules the connections match, if it is the same for all of them."""
-    service_of = comparison.service_of
     for rules in (comparison.rules.after, comparison.rules.before):
-        found = {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
-                 for _verdict, branch in comparison.trace(rules, change.who.packets, change.from_node)}
+        found = _services_of_paths(comparison, rules, change)
         if len(found) == 1 and found != {""}:
             return found.pop()
     return ""
+
+
+def _services_of_paths(comparison: _Comparison, rules: RuleSet, change: TrafficChange) -> set[str]:
+    """Return the first service whose rules match on each path of the connections; an empty name if there is none."""
+    service_of = comparison.service_of
+    return {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
+            for _verdict, branch in comparison.trace(rules, change.who.packets, change.from_node)}
 
 
 def _change(row: _Row, content: _Content) -> dict[str, Any]:
