@@ -166,6 +166,10 @@ class _Proposer:
         if key.kind == "Namespace":
             keys += [inner for kind in NAMESPACED_KINDS for inner in self._store.current(kind)
                      if inner.namespace == key.name]
+        elif not live and key.kind not in self._kinds_read:
+            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, manifest.base or manifest.body,
+                                    None))
+            return
         if not keys and key not in self._deleted:
             self._notes.append(f"{key.title} is not among the cluster's objects, so its deletion changes nothing")
             self._record(manifest, ChangeAction.UNCHANGED, [])

@@ -187,3 +187,9 @@ def test_an_error_has_the_line_in_the_file(tmp_path):
     (tmp_path / "a.yml").write_text("a: 1\n---\nb: 1\n---\nc: d: e\n")
     with pytest.raises(ClusterFileError, match="line 5"):
         read_documents(str(tmp_path / "a.yml"))
+
+
+def test_the_deletion_of_a_kind_that_was_not_read_is_open(change):
+    pool = manifest("IPPool", "pods", "projectcalico.org/v3", spec={"cidr": "10.244.0.0/16"})
+    proposal = change([SHOP, pool, manifest("Namespace", "empty")], [SHOP])
+    assert [(remark.level, remark.key.kind) for remark in proposal.remarks] == [("unknown", "IPPool")]
