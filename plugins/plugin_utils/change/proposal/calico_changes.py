@@ -118,12 +118,13 @@ class CalicoChanges:
 
     @cached_property
     def _has_bgp(self) -> bool:
-        """Whether an object says that nodes exchange routes. The mesh is on by default, but only where BIRD runs."""
+        """Whether the objects say that nodes may exchange routes. The default mesh needs BIRD."""
         mesh = [spec_of(item).get("nodeToNodeMeshEnabled") for item in _of_kind(self._after, "BGPConfiguration")
                 if value_at(item, "metadata", "name") == "default"]
         has_bird = any("bgp" in str(spec_of(item).get("clusterType")).split(",")
                        for item in _of_kind(self._after, "ClusterInformation"))
-        return bool(_of_kind(self._after, "BGPPeer")) or True in mesh or (has_bird and False not in mesh)
+        may_have_sessions = False not in mesh or "BGPPeer" not in kinds_read(self._after)
+        return bool(_of_kind(self._after, "BGPPeer")) or True in mesh or (has_bird and may_have_sessions)
 
 
 def _open_fields(edit: Edit) -> list[FieldChange]:

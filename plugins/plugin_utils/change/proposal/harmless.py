@@ -34,6 +34,7 @@ _DESCRIPTIVE_ANNOTATIONS = (
 is_harmless_field = _any_of(
     "apiVersion", "kind", "status", "status.*", "metadata.name", "metadata.namespace", "*metadata.labels",
     "*metadata.annotations", "metadata.finalizers", "metadata.ownerReferences*",
+    "metadata.labels.app.kubernetes.io/*", "metadata.labels.version", "metadata.annotations.helm.sh/*",
     *(f"metadata.{name}*" for name in SERVER_METADATA), *(f"*metadata.labels.{key}" for key in _DESCRIPTIVE_LABELS),
     *(f"*metadata.annotations.{key}" for key in _DESCRIPTIVE_ANNOTATIONS))
 

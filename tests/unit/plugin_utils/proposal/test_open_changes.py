@@ -44,7 +44,7 @@ def edited(item, *path_and_value):
 
 def remarks(folder, base, head, others=()):
     """Return level and text of the remarks for a change of a cluster that runs the base."""
-    items = [*BASE, manifest("ClusterInformation", "default", CALICO), *others]
+    items = [*BASE, manifest("ClusterInformation", "other", CALICO), *others]
     cluster = [item for item in proposed(folder, items, SETTINGS, *base).after if item["kind"] != "Pod" or item in BASE]
     return [(remark.level, f"{remark.text}. {remark.warning}")
             for remark in compared(folder, cluster, [SETTINGS, *base], [SETTINGS, *head]).remarks]
@@ -104,10 +104,15 @@ def test_a_policy_that_stays_names_a_label_that_changes(tmp_path):
 
 
 PLAIN = edited(POOL, "spec", "vxlanMode", "Never")
+BIRD = manifest("ClusterInformation", "default", CALICO, spec={"clusterType": "k8s,bgp"})
+NO_MESH = edited(BGP, "spec", "nodeToNodeMeshEnabled", False)
 
 
 @pytest.mark.parametrize(("base", "head", "others", "levels"), [
     ([POOL], [PLAIN], [], ["loss"]),
+    ([POOL], [PLAIN], [BIRD], ["unknown"]),
+    ([POOL], [PLAIN], [BIRD, NO_MESH], ["unknown"]),
+    ([POOL], [PLAIN], [BIRD, NO_MESH, manifest("EmptyKind", "BGPPeer")], ["loss"]),
     ([POOL], [PLAIN], [manifest("BGPPeer", "router", CALICO)], ["unknown"]),
     ([POOL], [PLAIN], [manifest("BGPPeer", "router", "metallb.io/v1beta2")], ["loss"]),
     ([POOL, SPARE], [POOL, edited(SPARE, "spec", "vxlanMode", "Never")], [], ["unknown"]),
