@@ -166,13 +166,8 @@ class _Proposer:
         if key.kind == "Namespace":
             keys += [inner for kind in NAMESPACED_KINDS for inner in self._store.current(kind)
                      if inner.namespace == key.name]
-        elif not live and key.kind not in self._kinds_read:
-            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, manifest.base or manifest.body,
-                                    None))
-            return
         if not keys and key not in self._deleted:
-            self._notes.append(f"{key.title} is not among the cluster's objects, so its deletion changes nothing")
-            self._record(manifest, ChangeAction.UNCHANGED, [])
+            self._delete_absent(manifest)
             return
         for deleted in keys:
             item = self._store.get(deleted)
@@ -184,6 +179,16 @@ class _Proposer:
         self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, None, is_evaluated=True))
         services = [inner for inner in keys if inner.kind == "Service"] or self._services_of(key, live, None)
         self._record(manifest, ChangeAction.DELETED, services)
+
+    def _delete_absent(self, manifest: Manifest) -> None:
+        key = manifest.key
+        # The objects in a Namespace show whether it exists.
+        if key.kind in self._kinds_read or key.kind == "Namespace":
+            self._notes.append(f"{key.title} is not among the cluster's objects, so its deletion changes nothing")
+            self._record(manifest, ChangeAction.UNCHANGED, [])
+        else:
+            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, manifest.base or manifest.body,
+                                    None))
 
     def _apply(self, manifest: Manifest) -> None:
         key, live = manifest.key, self._store.get(manifest.key)
