@@ -34,7 +34,7 @@ class Rollout:
         #: The labels that come from the previous template. Others are those of controllers and webhooks.
         self.old_labels = old.labels if old else _common_labels(list(self._active.values()))
 
-    def result(self, vacated_nodes: list[str], store: ObjectStore) -> Pods:
+    def result(self, vacated_nodes: set[str], store: ObjectStore) -> Pods:
         """Return the Pods. New ones prefer the nodes of the pods that they replace, and get names that are free."""
         if self._old and self._old.outline == self._new.outline:
             return {key: self._followed(key, pod) for key, pod in self._pods.items()}
@@ -87,7 +87,7 @@ class Rollout:
             ranks[key] = not is_ready(pod), on_node[_node(pod)]
         return sorted(ranks, key=ranks.__getitem__)[:self._wanted]
 
-    def _spread(self, kept: list[ObjectKey], vacated_nodes: list[str]) -> list[str]:
+    def _spread(self, kept: list[ObjectKey], vacated_nodes: set[str]) -> list[str]:
         """Return the node of each new pod: one with the fewest pods of this workload."""
         on_node = Counter(_node(self._active[key]) for key in kept)
         allowed = self._allowed_nodes() if self._wanted > len(kept) else []

@@ -28,6 +28,7 @@ from .templates import declared_ports, is_transient
 
 EXPORT_PODS = ("Export the objects with all Pods: kubectl get nodes,services,endpointslices,pods -A -o json. If the "
                "API is the source, its user needs the verb list for the resource pods")
+_Texts = tuple[str, ...]
 
 
 class SliceController:
@@ -46,9 +47,8 @@ class SliceController:
 
     def services_selecting(self, namespace: str, labels: dict[str, Any]) -> list[ObjectKey]:
         """Return the Services that select a Pod with these labels."""
-        return [service for name, value in labels.items()
-                for service, selector in self._selectors.get((namespace, name, str(value)), ())
-                if selector.items() <= labels.items()]
+        return [service for names, by_values in self._selectors[namespace].items() if labels.keys() >= set(names)
+                for service in by_values.get(tuple(str(labels[name]) for name in names), ())]
 
     def has_pods(self, namespace: str) -> bool:
         """Return whether the input has the Pods of a namespace. A snapshot has only a part of a few Pods."""
@@ -152,13 +152,13 @@ class SliceController:
                 if item.get("endpoints") and labels_of(item).get(MANAGED_BY) == SLICE_CONTROLLER}
 
     @cached_property
-    def _selectors(self) -> dict[tuple[str, str, str], list[tuple[ObjectKey, dict[str, Any]]]]:
-        """The Services with their selectors, by namespace and the name and value of one label that they select."""
-        selectors = defaultdict(list)
+    def _selectors(self) -> dict[str, dict[_Texts, dict[_Texts, list[ObjectKey]]]]:
+        """The Services by namespace, by the names of the labels that they select, and by the values of these."""
+        selectors: dict[str, dict[_Texts, dict[_Texts, list[ObjectKey]]]] = defaultdict(dict)
         for key, service in self._store.current("Service").items():
             if source := EndpointSource.of(service):
-                name, value = next(iter(source.selector.items()))
-                selectors[key.namespace, name, str(value)].append((key, source.selector))
+                by_values = selectors[key.namespace].setdefault(tuple(source.selector), {})
+                by_values.setdefault(tuple(map(str, source.selector.values())), []).append(key)
         return selectors
 
     @cached_property

@@ -45,8 +45,8 @@ class WorkloadController:
         #: The manifests of the base and of the head.
         self._bodies: tuple[dict[ObjectKey, ApiObject | None], ...] = ({}, {})
         self._deleted: set[ObjectKey] = set()
-        #: The Pods that have ended, by namespace.
-        self._ended: dict[str, list[ApiObject]] = defaultdict(list)
+        #: The nodes on which Pods have ended, by Service.
+        self._vacated: dict[ObjectKey, set[str]] = defaultdict(set)
 
     def follow(self, edits: Sequence[Edit], unchanged: Sequence[Manifest]) -> list[WorkloadChange]:
         """Return the changes of the workloads among the edits. Those that end pods come first, to make room."""
@@ -101,7 +101,9 @@ class WorkloadController:
             if old is None and (lost := sorted(rollout.old_labels.keys() - new.labels.keys())):
                 self._notes.append(f"The pods of {edit.key.title} count as losing the labels that its template lacks: "
                                    f"{', '.join(lost)}. If another program sets them, give the preview a base")
-        self._ended[edit.key.namespace] += [pod for key, pod in pods.items() if key not in result]
+        for key in pods.keys() - result:
+            for service in self._slices.services_selecting(key.namespace, labels_of(pods[key])):
+                self._vacated[service].add(str(spec_of(pods[key]).get("nodeName")))
         services = []
         for key in {**pods, **result}:
             if pods.get(key) != result.get(key):
@@ -140,11 +142,10 @@ class WorkloadController:
                 return key
         return None
 
-    def _vacated_nodes(self, namespace: str, workload: Workload) -> list[str]:
+    def _vacated_nodes(self, namespace: str, workload: Workload) -> set[str]:
         """Return the nodes of the ended pods whose Services the new pods of a workload get."""
-        services = set(self._slices.services_selecting(namespace, workload.labels))
-        return [str(spec_of(pod).get("nodeName")) for pod in self._ended[namespace]
-                if not services.isdisjoint(self._slices.services_selecting(namespace, labels_of(pod)))]
+        services = self._slices.services_selecting(namespace, workload.labels)
+        return {node for service in services for node in self._vacated[service]}
 
     def _unknown(self, edit: Edit, text: str, advice: str = "") -> None:
         self._remarks.append(Remark(RemarkLevel.UNKNOWN, text, f"the endpoints of its Services are unknown{advice}",
