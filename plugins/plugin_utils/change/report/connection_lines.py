@@ -199,8 +199,10 @@ def _without_endpoints(added: Sequence[HostChange]) -> Iterator[_Event]:
 
 def _is_refused(change: Change, result: Effect, chains: tuple[str, ...]) -> bool:
     """Return whether one of these chains of kube-proxy drops or rejects the connections after the change."""
-    return bool(change.service) and all(outcome.result == result and outcome.chains[-1:]
-                                        and outcome.chains[-1].startswith(chains) for outcome in change.after)
+    # A preview for IPVS mode has no chains. There, kube-proxy rejects connections only for lack of endpoints.
+    return bool(change.service) and all(
+        outcome.result == result and (outcome.chains[-1].startswith(chains) if outcome.chains
+                                      else result == Effect.REJECTED) for outcome in change.after)
 
 
 def _phrases(change: Change, sources: str) -> Iterator[str]:

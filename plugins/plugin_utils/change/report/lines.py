@@ -21,7 +21,7 @@ class SummaryLine(NamedTuple):
     warning: str = ""
     #: The Services that it is about, as ``namespace/name``.
     services: Sequence[str] = ()
-    #: The manifests that are known to cause it.
+    #: The manifests that cause it, besides those that change these Services.
     files: Sequence[str] = ()
     #: Whether it only says that the changed rules of these hosts affect no connection.
     is_all_clear: bool = False

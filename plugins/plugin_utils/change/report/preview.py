@@ -57,7 +57,8 @@ class PreviewReport:
         self._hosts: dict[Refusal, list[str]] = {}
         for line in fleet.refused:
             if line.is_loss:
-                files = line.files or (file for service in line.services or [""] for file in self._files(service))
+                services = line.services or ([] if line.files else [""])
+                files = [*line.files, *(file for service in services for file in self._files(service))]
                 self._hosts[Refusal(line.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(line.hosts)
         for host, of_host in of_hosts.items():
             for refusal in dict.fromkeys(self._refusals(of_host, read_result(results / host / f"{OUTLOOK}.json"))):

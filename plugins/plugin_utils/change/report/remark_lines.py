@@ -56,7 +56,7 @@ def _with_warnings(line: SummaryLine, remarks: Sequence[Remark]) -> SummaryLine:
     services: dict[str, set[str]] = defaultdict(set)
     for remark in remarks:
         services[remark.warning] |= of_line.intersection(remark.services)
-    warnings = [warning if names == of_line else f"{first_of(sorted(names))}: {warning}"
-                for warning, names in services.items()]
+    warnings = [warning if names == of_line or names.issubset(warning.split())
+                else f"{first_of(sorted(names))}: {warning}" for warning, names in services.items()]
     return line._replace(warning="; ".join(filter(None, (line.warning, *warnings))),
                          files=[remark.file for remark in remarks if remark.level == RemarkLevel.LOSS])

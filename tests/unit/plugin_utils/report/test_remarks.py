@@ -9,9 +9,12 @@ import json
 from xml.etree import ElementTree
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import FACTS_FILE, PreviewFacts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.objects import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.remarks import Remark, RemarkLevel
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.lines import SummaryLine
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.preview import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_lines import with_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
 from support.builders import endpoint_slice, service
@@ -46,6 +49,15 @@ def test_only_refusing_the_unknown_fails_on_a_policy(refused, tmp_path):
                if case.find("failure") is not None]
     assert failing == ([str(tmp_path / "head.yml")] if refused == "unknown" else [])
     assert bool(report["failure"]) == (refused == "unknown")
+
+
+def test_a_shared_line_with_a_remark_fails_the_files_of_all_its_services(tmp_path):
+    changes = [{"kind": "Service", "namespace": "n", "name": name, "file": f"{name}.yml", "action": "changed",
+                "services": [f"n/{name}"]} for name in "abc"]
+    remark = Remark(RemarkLevel.LOSS, "changed", "with Helm", ObjectKey("Service", "n", "a"), "a.yml", ("n/a",))
+    (tmp_path / FACTS_FILE).write_text(json.dumps(PreviewFacts(changes, {}, [], [], [], False, {}, [remark], [])))
+    fleet = Fleet(refusing={"node1"}, changes=[SummaryLine("n/a, n/b: gone", ["node1"], True, services=["n/a", "n/b"])])
+    assert PreviewReport(str(tmp_path), tmp_path, fleet).failure == "Refused effects of a.yml, b.yml"
 
 
 def test_harmless_objects_are_counted(tmp_path):
