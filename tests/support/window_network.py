@@ -65,7 +65,7 @@ class WindowNetwork:
         self._wire_pods()
         self._servers = [stack.enter_context(self._inside(name, lambda: socket.create_server(
             ("::", 80), family=socket.AF_INET6, dualstack_ipv6=True, backlog=4000)))
-            for name in ("outside", "neighbour", *PODS)]
+            for name in ("outside", "neighbour", *NODES, *PODS)]
         # A port that is used again would find the entry of its earlier connection, with the old translation.
         self._ports = {name: itertools.cycle(range(1024, 30000)) for name in self.hosts}
 

@@ -62,6 +62,15 @@ def test_a_new_pool_is_a_loss_if_it_covers_the_network_of_the_node(host, cidr, c
     assert [(change["covered_hosts"], change["entries"]) for change in lost] == [(hosts, [cidr]) for hosts in covered]
 
 
+@pytest.mark.parametrize(("cidr", "has_node"), [("192.0.0.0/16", True), ("10.245.0.0/16", False)])
+def test_a_foreign_source_is_a_loss_for_the_node_if_a_pool_covers_its_network(host, cidr, has_node):
+    host.add_interface("tunnel", ["10.245.1.1/32"])
+    before = {"pools": pools(cidr)}
+    lost = losses(host, calico_masq, before, {**before, "nat_outgoing_address": "198.18.0.1"}, families=["ipv4"])
+    assert [("this node" in change["failing_clients"], "and this node to" in change["subject"])
+            for change in lost] == [(has_node, has_node)]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_one_more_floating_ip_among_many_is_compared(host, dataplane):

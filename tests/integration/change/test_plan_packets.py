@@ -294,7 +294,7 @@ def is_about(text, attempt, inventories):
     if services := re.findall(r"default/(\w+)", text):
         return attempt.service in services
     if "pods of the pool" in text:
-        return attempt.host in PODS_OF_NODES
+        return attempt.host in PODS_OF_NODES or (attempt.host in NODES and "and this node to" in text)
     targets = {inventory.services[attempt.service]["endpoint"] for inventory in inventories if attempt.service}
     ends = [attempt.source, attempt.destination,
             *(random_windows.ENDPOINTS[target][version_of(attempt.source)] for target in targets - {None})]

@@ -113,8 +113,9 @@ class LossJudge:
         return Failure.REMOTE_POD if self._bypasses_node(outcome, path) else None
 
     def _has_clients(self, path: _Path) -> bool:
-        """Return whether the sources are known to need masquerading. Without pools, all sources can."""
-        return bool(intersect(path.sources, self._pod_clients))
+        """Return whether the sources are known to open such connections. Without pools, all sources can."""
+        # The node reaches other hosts with its addresses in their networks, and not with that of a tunnel.
+        return bool(intersect(path.sources, self._around.networks if path.from_node else self._pod_clients))
 
     def _lacks_masquerading(self, outcome: Outcome, path: _Path, pools: Pools) -> bool:
         """Return whether pods, whose source is kept, reach a host that is neither a pod nor a node."""

@@ -247,7 +247,7 @@ def _change(row: _Row, content: _Content) -> dict[str, Any]:
     if len(changes) > 1:
         _note_masqueraded_clients(rules, before, [(change, change.before) for change in changes])
         _note_masqueraded_clients(rules, after, [(change, change.after) for change in changes])
-    subject, source, connections = _connections(row, comparison, changes)
+    subject, source, connections = _connections(row, content)
     lost = [part for part, _from_node in content.failing if part.is_loss]
     optional = {"unused": row.place.is_unused,
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
@@ -292,8 +292,9 @@ def _failure(content: _Content) -> dict[str, Any]:
             else ""}
 
 
-def _connections(row: _Row, comparison: _Comparison, changes: Sequence[TrafficChange]) -> tuple[str, str, str]:
+def _connections(row: _Row, content: _Content) -> tuple[str, str, str]:
     """Return what a row is listed under, who opens its connections, and a text for these connections."""
+    comparison, changes, failing = content
     rules, destination, title = comparison.rules, row.place.text, row.place.title
     remote, from_node = _senders(changes)
     source = describe_sources(rules.before, remote, from_node, rules.addresses.pods)
@@ -306,7 +307,8 @@ def _connections(row: _Row, comparison: _Comparison, changes: Sequence[TrafficCh
     protocol = "" if protocol in ("", "tcp") else f"/{protocol}"
     if senders and not (row.service or title):
         everybody = f"{senders} and {THIS_NODE}" if from_node else senders
-        return f"{senders} to {destination}", source, f"{everybody} to {destination}{protocol}"
+        listed = everybody if any(part.is_loss and is_node for part, is_node in failing) else senders
+        return f"{listed} to {destination}", source, f"{everybody} to {destination}{protocol}"
     return (row.service or title or destination, source,
             f"{row.service} {title or destination}{protocol} from {source}".strip())
 
