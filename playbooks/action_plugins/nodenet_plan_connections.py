@@ -18,9 +18,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.kubespray imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.open_ways import (
-    OpenWaysByNode,
-    open_ways_in,
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.unverified_paths import (
+    UnverifiedPathsByNode,
+    unverified_paths_in,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.store import SurveyFiles
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey, not_measured
@@ -50,7 +50,7 @@ class ActionModule(ActionBase):
 
 def _begin(files: SurveyFiles, variables: Variables, arguments: Mapping[str, Any]) -> bool:
     snapshot = arguments["snapshot"]
-    nodes, open_ways = _audited_nodes(variables, arguments["results_dir"])
+    nodes, unverified_paths = _audited_nodes(variables, arguments["results_dir"])
     counts = Counter(nodes.values())
     hosts = {node: host for host, node in nodes.items() if counts[node] == 1}
     survey, reason = None, "several hosts have the name of this Node"
@@ -61,24 +61,24 @@ def _begin(files: SurveyFiles, variables: Variables, arguments: Mapping[str, Any
     else:
         pods = ClusterWorkloads(*stored_objects(snapshot["workloads"])).all.pods if snapshot.get("workloads") else ()
         try:
-            survey = Survey(load_items(snapshot["path"]), pods, hosts.keys(), open_ways=open_ways)
+            survey = Survey(load_items(snapshot["path"]), pods, hosts.keys(), unverified_paths=unverified_paths)
         except (NetfilterError, ValueError) as error:
             reason = str(error)
     return files.begin(survey, hosts, {host: not_measured(reason) for host, node in nodes.items()
                                        if not survey or node not in hosts})
 
 
-def _audited_nodes(variables: Variables, results_dir: str) -> tuple[dict[str, str], OpenWaysByNode]:
-    """Return the name of the Node by host, for the hosts that could be read, and their open ways."""
-    nodes, open_ways, results = {}, {}, results_folder(results_dir)
+def _audited_nodes(variables: Variables, results_dir: str) -> tuple[dict[str, str], UnverifiedPathsByNode]:
+    """Return the name of the Node by host, for the hosts that could be read, and their unverified paths."""
+    nodes, unverified_paths, results = {}, {}, results_folder(results_dir)
     for host in variables.raw["ansible_play_hosts"]:
         modules = read_host(results / host)
         if any(not module.error for module in modules):
             summary = next((module.summary for module in modules if NODE in module.summary), {NODE: ""})
             nodes[str(host)] = summary[NODE]
-            open_ways[summary[NODE]] = open_ways_in(summary)
+            unverified_paths[summary[NODE]] = unverified_paths_in(summary)
     for host in (host for host, node in nodes.items() if not node):
         # Computing the variables of a host is slow.
         value = variables.raw["hostvars"][host].get
         nodes[host] = str(value("node_name") or kubespray_node_name(value) or host.lower())
-    return nodes, open_ways
+    return nodes, unverified_paths

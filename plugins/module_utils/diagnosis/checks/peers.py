@@ -23,19 +23,19 @@ from ..pod_network.facts import (
     ALLOWED_IPS,
     MOST,
     NO_PEER_ROUTE,
-    OPEN_WAYS,
     PEER_FAULTS,
     POD_NETWORK_RISK,
     SIZES,
     TUNNEL_ENDS,
     TUNNEL_ENTRY,
     TUNNEL_MISSING,
+    UNVERIFIED_PATHS,
     Fault,
 )
 from ..pod_network.network import PodNetwork, has_routes
 from ..pod_network.node_address import address_cause
 from ..pod_network.peer_route import PeerRoute
-from ..pod_network.summaries import open_ways, sizes, tunnel_ends
+from ..pod_network.summaries import sizes, tunnel_ends, unverified_paths
 from ..summary import Fact
 from ..view import NodeView
 
@@ -74,9 +74,9 @@ def _facts(view: NodeView, routes: Sequence[PeerRoute]) -> Iterator[Fact]:
     yield Fact(TUNNEL_ENDS, tunnel_ends(view.network, routes))
     if mtus := sizes(view, routes):
         yield Fact(SIZES, mtus)
-    ways = open_ways(view, routes)
-    if ways.total:
-        yield Fact(OPEN_WAYS, ways)
+    paths = unverified_paths(view, routes)
+    if paths.total:
+        yield Fact(UNVERIFIED_PATHS, paths)
 
 
 def _explained(network: PodNetwork, to_peer: PeerRoute) -> PeerRoute:
@@ -161,5 +161,5 @@ def _detour(hop: Hop, to_peer: PeerRoute, in_reply: bool) -> Cause | None:
                  "node that sees only one direction of a connection can drop it", outcome=Status.UNKNOWN)
 
 
-CHECK = Check("ways to other nodes", [NETWORK], of_family=_of_family, of_hop=_of_hop, applies=has_routes,
+CHECK = Check("paths to other nodes", [NETWORK], of_family=_of_family, of_hop=_of_hop, applies=has_routes,
               needs_pod_routes=False, needs_services=False)

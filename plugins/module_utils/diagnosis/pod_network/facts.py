@@ -43,8 +43,8 @@ TUNNEL_ENDS, SIZES = "tunnel ends", "sizes"
 PEER_FAULTS, LINK_FAULTS, FIREWALL_FAULTS = FAULTS = ("peer faults", "link faults", "firewall faults")
 #: Also a list of ``Fault``: why peers cannot learn the routes to this node's pods.
 BGP_FAULTS = "bgp faults"
-#: ``OpenWays``. A node that has none leaves it out.
-OPEN_WAYS = "open ways"
+#: ``UnverifiedPaths``. A node that has none leaves it out. Stored audits have this key.
+UNVERIFIED_PATHS = "open ways"
 #: The most entries that a list in a summary has.
 MOST = 16
 
@@ -60,7 +60,7 @@ class Fault(NamedTuple):
     network: str = ""
 
 
-class OpenWays(NamedTuple):
+class UnverifiedPaths(NamedTuple):
     """The peers of which the model shows neither that packets reach their pods, nor that they do not."""
 
     #: The first ones after this node in the order of names, and the number of all.

@@ -22,7 +22,7 @@ from ..judge import judge
 from ..networks.cni import IPIP, VXLAN, WIREGUARD
 from ..view import NodeView
 from .evidence import hidden_dataplane, is_learned, unknown_link
-from .facts import MOST, Entry, Exit, OpenWays, Sizes, Tunnel, TunnelEnds
+from .facts import MOST, Entry, Exit, Sizes, Tunnel, TunnelEnds, UnverifiedPaths
 from .network import PodNetwork
 from .peer_route import PeerRoute
 
@@ -96,7 +96,7 @@ def _is_unusual(network: PodNetwork, entry: Entry) -> bool:
     return bool(entry.tunnel.mac) and network.cni.usual_mac(entry.peer) not in ("", entry.tunnel.mac)
 
 
-def open_ways(view: NodeView, routes: Sequence[PeerRoute]) -> OpenWays:
+def unverified_paths(view: NodeView, routes: Sequence[PeerRoute]) -> UnverifiedPaths:
     """Return the peers with endpoints to which these routes are neither shown nor refuted."""
     network, peers = view.network, set()
     #: By the links of a route. Most peers have the same.
@@ -109,7 +109,7 @@ def open_ways(view: NodeView, routes: Sequence[PeerRoute]) -> OpenWays:
             doubts[links] = hidden_dataplane(network) or unknown_link(network, to_peer)
         if to_peer.cause or doubts[links] or not _ends_at_peer(network, to_peer):
             peers.add(to_peer.peer)
-    return OpenWays(sorted(peers, key=lambda peer: (peer < network.node, peer))[:MOST], len(peers))
+    return UnverifiedPaths(sorted(peers, key=lambda peer: (peer < network.node, peer))[:MOST], len(peers))
 
 
 def _outside_known_networks(view: NodeView) -> Iterator[PeerRoute]:

@@ -23,7 +23,7 @@ from ....module_utils.kube_proxy.objects.cluster import read_cluster
 from ....module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ....module_utils.probes.model import LOST, Connection, ProbeRequest, ProbeResponse, Trial
 from ....module_utils.probes.trials import NO_POD
-from ..across.open_ways import OpenWaysByNode
+from ..across.unverified_paths import UnverifiedPathsByNode
 from .addresses import OwnAddresses, enabled_pools
 from .evidence import Checked, Evidence
 from .judge import judge_connection
@@ -41,7 +41,7 @@ class Survey:
     """Call :meth:`next_requests` and :meth:`receive` in turn, until there is no request."""
 
     def __init__(self, items: Sequence[Any], pods: Sequence[Pod], nodes: Collection[str],
-                 seconds: Sequence[float] = SECONDS, open_ways: OpenWaysByNode | None = None) -> None:
+                 seconds: Sequence[float] = SECONDS, unverified_paths: UnverifiedPathsByNode | None = None) -> None:
         """``nodes``: those of this run. Raises ``ObjectError``."""
         cluster = read_cluster(items, list(PROXY_VERSIONS.values())[-1])
         own = OwnAddresses(cluster.nodes, enabled_pools(items), pods)
@@ -50,7 +50,8 @@ class Survey:
         self._problems = {node: f"{NO_POD}, as far as Pods, pod CIDRs and pools tell" if node in cluster.nodes else
                           "the cluster has no Node of this name"
                           for node in nodes if not self._networks.get(node)}
-        self._evidence = [Evidence(route) for route in choose_routes(cluster, own, self._networks.keys(), open_ways)]
+        self._evidence = [Evidence(route)
+                          for route in choose_routes(cluster, own, self._networks.keys(), unverified_paths)]
         #: Those to a cluster IP are tried once, and followed if they fail.
         self._to_services = [(Evidence(route), Trial(route.connections, is_for_service=True, from_node=from_node))
                              for route in service_routes(cluster, own, self._networks.keys())

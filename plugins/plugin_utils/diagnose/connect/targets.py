@@ -17,13 +17,13 @@ from ....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ....module_utils.netfilter.model import FAMILIES
 from ....module_utils.probes.model import DNS, TCP, UDP, Connection
 from ....module_utils.probes.trials import MOST_ATTEMPTS
-from ..across.open_ways import OpenWaysByNode
+from ..across.unverified_paths import UnverifiedPathsByNode
 from .addresses import OwnAddresses, is_forbidden
 
 #: For each node and family: other nodes, endpoints on each of them, and pods of the DNS whose nodes are asked.
 _MOST_PEERS, _MOST_ENDPOINTS, _MOST_DNS_PODS = 3, 6, 6
-#: The open ways that are tried in a family: from one node, and from all nodes together.
-_MOST_OPEN, _MOST_OPEN_IN_RUN = 64, 10_000
+#: The unverified paths that are tried in a family: from one node, and from all nodes together.
+_MOST_UNVERIFIED, _MOST_UNVERIFIED_IN_RUN = 64, 10_000
 #: MySQL locks a client out after some connections that do not log in.
 SENSITIVE_PORTS = (3306,)
 
@@ -42,34 +42,34 @@ class Route(NamedTuple):
 
 
 def choose_routes(cluster: Cluster, own: OwnAddresses, nodes: Collection[str],
-                  open_ways: OpenWaysByNode | None = None) -> Iterator[Route]:
+                  unverified_paths: UnverifiedPathsByNode | None = None) -> Iterator[Route]:
     """Yield the routes of the nodes of this run."""
     for family in FAMILIES:
         endpoints = _endpoints_by_node(cluster, own, family)
         inside, outside = (sorted(node for node in endpoints if (node in nodes) == is_in_run)
                            for is_in_run in (True, False))
         queries, servers = _dns(cluster, own, family)
-        open_peers = _open_peers(open_ways or {}, family, sorted(endpoints))
+        unverified_peers = _unverified_peers(unverified_paths or {}, family, sorted(endpoints))
         for position, node in enumerate(sorted(nodes)):
             # Only a node of this run can confirm a failure, so the others come last.
             sample = [*peers_in(inside, node, position), *peers_in(outside, node, position)][:_MOST_PEERS]
-            for peer in dict.fromkeys([*sample, *open_peers.get(node, ())]):
+            for peer in dict.fromkeys([*sample, *unverified_peers.get(node, ())]):
                 yield Route(node, family, peer, endpoints[peer])
             if queries:
                 yield Route(node, family, "", queries, servers)
 
 
-def _open_peers(open_ways: OpenWaysByNode, family: str, ring: Sequence[str]) -> dict[str, list[str]]:
-    """Return the peers to which each node has an open way. ``ring``: the nodes that have a target, sorted."""
-    by_node = {node: ways[family] for node, ways in open_ways.items() if family in ways}
+def _unverified_peers(unverified: UnverifiedPathsByNode, family: str, ring: Sequence[str]) -> dict[str, list[str]]:
+    """Return the peers to which each node has an unverified path. ``ring``: the nodes that have a target, sorted."""
+    by_node = {node: paths[family] for node, paths in unverified.items() if family in paths}
     targets, chosen = set(ring), {}
-    for node, ways in by_node.items():
-        peers = list(ways.peers)
-        if ways.total > len(peers):
+    for node, paths in by_node.items():
+        peers = list(paths.peers)
+        if paths.total > len(peers):
             # A summary names only the first ones, so any later node can be another.
             start = bisect_left(ring, peers[-1])
-            peers += [ring[(start + step) % len(ring)] for step in range(min(len(ring), _MOST_OPEN))]
-        limit = min(_MOST_OPEN, max(1, _MOST_OPEN_IN_RUN // len(by_node)))
+            peers += [ring[(start + step) % len(ring)] for step in range(min(len(ring), _MOST_UNVERIFIED))]
+        limit = min(_MOST_UNVERIFIED, max(1, _MOST_UNVERIFIED_IN_RUN // len(by_node)))
         chosen[node] = [peer for peer in dict.fromkeys(peers) if peer in targets and peer != node][:limit]
     return chosen
 

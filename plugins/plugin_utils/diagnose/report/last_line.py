@@ -9,27 +9,27 @@ import shlex
 from collections.abc import Sequence
 
 from ....module_utils.diagnosis.summary import Summary
-from ..across.open_ways import open_ways_in
+from ..across.unverified_paths import unverified_paths_in
 from ..connect.measurement import MEASURED, NOT_MEASURED, Result, measurements_in
 from .audit import Audit
 
 
-def open_ways_line(audit: Audit, options: Sequence[str] = ()) -> list[str]:
-    """Return the line, unless no way is open. ``options``: those of the command line that select and reach hosts."""
-    unsettled = [summary for summary in audit.summaries.values() if _has_open_way(summary)]
+def unverified_paths_line(audit: Audit, options: Sequence[str] = ()) -> list[str]:
+    """Return the line, if a path is unverified. ``options``: those of the command line that select and reach hosts."""
+    unsettled = [summary for summary in audit.summaries.values() if _has_unverified_path(summary)]
     if not unsettled:
         return []
     playbook = "metal.nodenet.verify"
     if all(MEASURED in summary or NOT_MEASURED in summary for summary in unsettled):
         playbook = "metal.nodenet.explain -e source=NAMESPACE/POD -e destination=NAMESPACE/SERVICE"
-    return [f"On {len(unsettled)} of {len(audit.hosts)} nodes, it is open whether pods reach those of other nodes. "
-            f"Test it: {shlex.join(['ansible-playbook', *options])} {playbook} -e nodenet_connect=true"]
+    return [f"On {len(unsettled)} of {len(audit.hosts)} nodes, there are unverified paths to the pods of other nodes. "
+            f"Test them: {shlex.join(['ansible-playbook', *options])} {playbook} -e nodenet_connect=true"]
 
 
-def _has_open_way(summary: Summary) -> bool:
-    for family, ways in open_ways_in(summary).items():
+def _has_unverified_path(summary: Summary) -> bool:
+    for family, paths in unverified_paths_in(summary).items():
         settled = {measured.peer for of_family, measured in measurements_in(summary) if of_family == family
                    and measured.peer and measured.result in (Result.WORKS, Result.FAILS, Result.STOPPED)}
-        if len(settled) < ways.total or not settled.issuperset(ways.peers):
+        if len(settled) < paths.total or not settled.issuperset(paths.peers):
             return True
     return False

@@ -38,7 +38,7 @@ from .audit_file import audit_data, merge_audits, slice_stats
 from .audit_markdown import format_audit_markdown
 from .cases import audit_cases, readiness_cases
 from .cluster_findings import with_cluster_findings
-from .last_line import open_ways_line
+from .last_line import unverified_paths_line
 from .page import audit_page
 from .readiness import Readiness, format_readiness, read_readiness
 
@@ -80,7 +80,7 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
         paths = {**write_page(audit_page(audit, differing, about), dest, "verify.html"), "verify_json": path}
         write_private(path, (json.dumps(data, indent=1) + "\n").encode())
         paths["verify_md"] = str(dest / "verify.md")
-        remarks = [*filter(None, notes), *open_ways_line(audit)]
+        remarks = [*filter(None, notes), *unverified_paths_line(audit)]
         write_private(paths["verify_md"], format_audit_markdown(audit, about, remarks).encode())
         paths.update(write_junit(dest, VERIFY_REPORT, audit_cases(audit, fail_on, not_compared), about))
     *table, summary = format_audit(audit, display.columns)
@@ -89,7 +89,8 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
     return {"changed": False, "table": table, "summary": summary, "groups": groups, "stats": slice_stats(audit, data),
             "differing_hosts": audit.differing, "failed_hosts": audit.failed, **paths,
             "broken_hosts": audit.hosts_with(BROKEN), "failure": failure_message(audit, fail_on),
-            **print_report([*table, *notes, summary, *page_line(paths), *open_ways_line(audit, _host_options())])}
+            **print_report([*table, *notes, summary, *page_line(paths),
+                            *unverified_paths_line(audit, _host_options())])}
 
 
 def _host_options() -> list[str]:

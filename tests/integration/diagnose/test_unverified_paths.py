@@ -1,14 +1,14 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""``verify`` counts the ways between pods that it cannot decide, and tests each of them with packets."""
+"""``verify`` counts the paths between pods that it cannot decide, and tests each of them with packets."""
 
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import MOST, OpenWays
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import MOST, UnverifiedPaths
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.last_line import open_ways_line
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.last_line import unverified_paths_line
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.playbooks import run_playbook, write_inventory
 from support.seen import Seen, everywhere, object_of
@@ -20,15 +20,15 @@ from support.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
     (HOST_GW, "ip route del 10.244.2.0/24; ip link set cni0 down; ip link set cni0 name kube-bridge up"),
     (HOST_GW, "ip route replace 10.244.2.0/24 via 192.0.2.254"), (FLANNEL, CILIUM_LINKS),
     (CALICO, "ip route add 10.244.2.0/24 dev eth0 table 220; ip rule add lookup 220")])
-def test_an_open_way_is_counted(start_cluster, cni, script):
+def test_an_unverified_path_is_counted(start_cluster, cni, script):
     cluster = start_cluster(cni, count=2)
-    assert not open_ways_line(Seen(cluster).report)
+    assert not unverified_paths_line(Seen(cluster).report)
     cluster.run("node1", script)
-    assert open_ways_line(Seen(cluster).report)[0].startswith("On 1 of 2 nodes, it is open")
+    assert unverified_paths_line(Seen(cluster).report)[0].startswith("On 1 of 2 nodes, there are unverified paths")
 
 
 @pytest.mark.slow
-def test_the_printed_command_tests_each_open_way(start_cluster):
+def test_the_printed_command_tests_each_unverified_path(start_cluster):
     cluster = start_cluster(count=5)
     everywhere(cluster, "ip link del flannel.1; sysctl -qw net.ipv4.conf.all.accept_redirects=0")
     for name in cluster.nodes:
@@ -39,18 +39,19 @@ def test_the_printed_command_tests_each_open_way(start_cluster):
                     nodenet_cluster_file=str(cluster.write_items()), kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
     last = run_playbook(cluster.folder, "metal.nodenet.verify").ok().stdout.strip().splitlines()[-1]
     assert last.startswith("On 5 of 5 nodes") and last.endswith("metal.nodenet.verify -e nodenet_connect=true")
-    assert "it is open" not in run_playbook(cluster.folder, "metal.nodenet.verify", nodenet_connect=True).ok().flat
+    assert "unverified" not in run_playbook(cluster.folder, "metal.nodenet.verify", nodenet_connect=True).ok().flat
     # These two are not in each other's sample.
     cluster.run("outside", "ip rule add from 10.244.1.0/24 to 10.244.4.0/24 blackhole")
     run_playbook(cluster.folder, "metal.nodenet.verify", nodenet_connect=True).failed("node1 to node4")
 
 
 @pytest.mark.parametrize(("count", "least", "most"), [(40, 39, 39), (200, 64, 67)])
-def test_more_open_ways_than_a_summary_names(count, least, most):
+def test_more_unverified_paths_than_a_summary_names(count, least, most):
     names = [f"node{number:03}" for number in range(count)]
     items = [{**kubernetes_node(name), "spec": {"podCIDRs": [f"10.244.{number}.0/24"]}}
              for number, name in enumerate(names)]
     endpoints = [endpoint(f"10.244.{number}.10", node=name, ready=True) for number, name in enumerate(names)]
     items += [service("web"), endpoint_slice(*endpoints, service_name="web")]
-    survey = Survey(items, (), names, open_ways={names[9]: {"ipv4": OpenWays(names[10:10 + MOST], count - 1)}})
+    unverified = {names[9]: {"ipv4": UnverifiedPaths(names[10:10 + MOST], count - 1)}}
+    survey = Survey(items, (), names, unverified_paths=unverified)
     assert least <= sum(not trial.is_for_service for trial in survey.next_requests()[names[9]].trials) <= most
