@@ -26,6 +26,7 @@ FELIX = "calico-felix"
 _PACKAGES = {
     "actionlint": "actionlint=={}",
     "etcd": "etcd==3.4.16",
+    "helm": "kubernetes-helm=={}",
     "kube-apiserver": "kubernetes-server=={}",
     "kube-controller-manager": "kubernetes-server=={}",
     "kube-proxy": "kubernetes-node=={}",

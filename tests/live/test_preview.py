@@ -29,6 +29,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.prop
     propose,
     read_manifests,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.tools import Tool
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
 from live.binaries import binary
 from live.changes import NODE, NODE_ADDRESSES, POD_CIDRS, own_node
@@ -163,7 +164,8 @@ def _preview_and_apply(cluster: LiveCluster, manifest: Object, is_deleted: bool)
     context = f"{manifest} on {_specs(before).get(manifest['metadata']['name'])}"
     command = ("delete" if is_deleted else "apply", "-f", str(path))
     try:
-        proposal = propose(before, read_manifests([] if is_deleted else paths, paths if is_deleted else []))
+        proposal = propose(before, read_manifests([] if is_deleted else paths, paths if is_deleted else []),
+                           [Tool.KUBECTL])
     except ClusterFileError as error:
         assert cluster.kubectl(*command).returncode, f"only the preview rejects {context}: {error}"
         return "rejected"
