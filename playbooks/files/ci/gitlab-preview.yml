@@ -48,7 +48,7 @@ nodenet-preview:
           source = f".nodenet-job/base/{path}" if side == "base" else path
           if not (command := os.environ.get("NODENET_COMMAND")):
               return source
-          with open(f".nodenet-job/{side}-{quote(path, safe='')}.yml", "wb") as output:
+          with open(f".nodenet-job/{side}-{quote(path).replace('/', '+')}.yml", "wb") as output:
               if not os.path.isdir(source) or subprocess.call(["bash", "-eo", "pipefail", "-c", command],
                                                               cwd=source, stdout=output):
                   sys.exit(f"NODENET_COMMAND cannot render the directory {path} of the {side}.")
