@@ -116,6 +116,11 @@ def family_at(address: str) -> str:
     return parse_address(address).family
 
 
+def is_loopback(address: str) -> bool:
+    """Return whether a valid address means the host that uses it."""
+    return ip_address(address).is_loopback
+
+
 def identifies_host(address: str) -> bool:
     """Return whether an address means the same single host everywhere in a network."""
     parsed = ip_address(address)
