@@ -58,7 +58,8 @@ def attempts():
         hosts = [*(addresses[version] for addresses in (FAR, CLIENT, DISTANT, NEIGHBOUR)), *dict(pods).values()]
         yield from (Attempt(*client, host, 80) for client in pods + nodes for host in hosts if host != client[1])
         yield from (Attempt(*pod, address, 80) for pod in pods for _host, address in nodes)
-        yield from (Attempt(*outside, address, 80) for address in FLOATING_IPS if version_of(address) == version)
+        yield from (Attempt(*client, address, 80) for client in (outside, *pods) for address in FLOATING_IPS
+                    if version_of(address) == version)
         yield Attempt("neighbour", NEIGHBOUR[version], FAR[version], 80)
         for name in SERVICES:
             for port in _PORTS:
