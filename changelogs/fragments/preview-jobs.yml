@@ -12,3 +12,6 @@ bugfixes:
     ``nodenet_access=none`` and ``nodenet_cluster_file`` are extra variables, the inventory plugin
     ``metal.nodenet.cluster`` now takes the nodes from that file. This also repairs jobs that an earlier version has
     written.
+  - >-
+    Change windows (plan) - a preview with ``nodenet_access: none`` no longer warns that it uses the connection of the
+    inventory.

@@ -13,6 +13,7 @@ from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import (
     ACCESS,
     INVENTORY,
+    NO_ACCESS,
     NOT_THROUGH_PODS,
     READS_THROUGH_PODS,
 )
@@ -49,7 +50,7 @@ class CallbackModule(CallbackBase):
             return
         manager = play.get_variable_manager()
         for host in manager._inventory.get_hosts(play.hosts)[:1]:
-            if manager.get_vars(play=play, host=host).get(ACCESS) not in (None, INVENTORY):
+            if manager.get_vars(play=play, host=host).get(ACCESS) not in (None, INVENTORY, NO_ACCESS):
                 self._display.warning(NOT_THROUGH_PODS)
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:

@@ -80,7 +80,7 @@ def test_the_job_sees_a_deleted_file(repository):
     commit(repository, MAIN)
     (repository / APPS / "db.yml").unlink()
     commit(repository)
-    job.run(succeeds=False, installs=False, GITHUB_BASE_REF="main")
+    assert "nodenet_access" not in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="main")
     [loss] = losses(repository)
     assert "store/db" in loss and "store/web" not in loss
 
