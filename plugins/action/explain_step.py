@@ -77,6 +77,9 @@ class ActionModule(ActionBase):
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
                 result = self._read(progress, options["read"], options["cluster"]) if options["read"] else {}
                 unread = progress.advance(self._host_of, self._params_of) or progress.watch(self._host_of, _show)
+                if not unread:
+                    progress.follow_sightings()
+                    unread = progress.advance(self._host_of, self._params_of)
                 result.update(question=progress.name,
                               unread=[{"node": node, "host": host} for node, host in unread.items()])
                 if not unread and not options["read"]:

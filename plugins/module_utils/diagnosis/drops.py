@@ -26,7 +26,8 @@ FORWARDING_OFF = Code("forwarding-off", BROKEN, "a forwarding sysctl is 0",
 BRIDGE_NETFILTER_OFF = Code("bridge-netfilter-off", BROKEN, "replies between pods on a bridge are not translated back",
                             "Load the module br_netfilter and set the sysctl to 1, also for the next boot")
 NO_ROUTE = Code("no-route", BROKEN, "there is no route, or a route or routing rule discards the packets",
-                "Correct the route or the routing rule. For the address of a pod, check the CNI on this node")
+                "Add or correct the route, or correct the routing rule. For the address of a pod, check the CNI on "
+                "this node")
 RP_FILTER = Code("rp-filter", BROKEN, "packets arrive on another interface than the route to their source uses",
                  "Correct the route to the source, or set rp_filter to 2 (loose) on this interface")
 MARTIAN = Code("martian", BROKEN, "the kernel drops packets that have a loopback address (sysctl `route_localnet`), or "

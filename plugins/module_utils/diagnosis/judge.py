@@ -96,7 +96,8 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
     if view and cause.code == NO_ROUTE:
         cause = view.network.with_root_cause(cause)
     if may_be_intended and cause.code in (BLOCKED, NO_ROUTE, LINK_DOWN):
-        return cause._replace(code=RESTRICTED, fix=LINK_DOWN.fix if cause.code == LINK_DOWN else cause.fix)
+        # To allow a port helps only against a rule.
+        return cause._replace(code=RESTRICTED, fix=cause.fix or ("" if cause.code == BLOCKED else cause.code.fix))
     return cause
 
 
@@ -134,7 +135,7 @@ def _wrong_destination(branch: Branch, intent: Intent, steps: Sequence[Step], fo
                     or Cause(UNTRACKED, "requests are untracked and not translated", step, "because of"))
         if step.hook != "POSTROUTING" and not has_met_services and _ends_nat(view, step) and step in foreign:
             return Cause(DIVERTED if kind == CLUSTER_IP else RESTRICTED, "requests are not translated", step,
-                         "because of")
+                         "because of", fix="Unless that is intended, delete or restrict the rule")
     return None
 
 

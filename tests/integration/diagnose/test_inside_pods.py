@@ -127,7 +127,7 @@ def test_a_pod_with_a_second_interface(cluster):
     assert cluster.connects("client1", "203.0.113.50", 8080)
     check_both(cluster, "yes", "sends from 192.0.2.20", destination="203.0.113.50:8080")
     word, text = ask(cluster)
-    assert word == "no" and "after it leaves the pod 10.244.1.20 on net1" in text, text
+    assert word == "no" and "request leaves the pod 10.244.1.20 on net1" in text, text
     assert "`default via 192.0.2.254 dev net1`" in text and "No rule," not in text, text
 
 

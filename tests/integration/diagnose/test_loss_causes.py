@@ -169,7 +169,8 @@ def test_a_loss_behind_a_macvlan_uplink_is_not_within_the_node(cluster):
     cluster.run("node1", "ip link set lan up; ip addr add 198.51.100.11/24 dev lan; "
                          "ip neigh add 198.51.100.7 dev lan lladdr 02:00:00:00:00:07")
     [path] = follow(cluster, [Connection("", "198.51.100.7", 80)], expects_loss=False)
-    assert path.loss.text == "the request is lost after it leaves node1 on lan for 198.51.100.7"
+    assert path.loss.text == (
+        "the request or its reply is lost after the request leaves node1 on lan for 198.51.100.7")
 
 
 def serve_udp(cluster):

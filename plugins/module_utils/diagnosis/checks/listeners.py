@@ -32,7 +32,8 @@ LOOPBACK_ONLY = Code(
 NOT_LISTENING = Code(
     "not-listening", BROKEN, "nothing listens on the target port at the address of a ready pod. It is only a note if "
     "the pod serves another port of the Service, listens on no port at all, or may still be starting",
-    "Set targetPort of the Service to the port of the program, or let the program listen on it at the pod's address")
+    "Set targetPort of the Service to the port of the program, or let the program listen on it at the pod's address. "
+    "If the Service is not meant for this pod, correct its selector or the pod's labels")
 _MAX_PORTS = 8
 
 
@@ -218,7 +219,8 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
         owner = f"the pod {pod.title}" if pod else "the node" if target.is_node else f"the pod at {target.address}"
         cause = _cause(target, owner, "targetPort" if hop.intent.port else "port")
         if cause.code == NOT_LISTENING and not hop.intent.port:
-            cause = cause._replace(fix="Connect to a port of the program, or let it listen on this one")
+            cause = cause._replace(fix="Start the program if it has ended. Otherwise, connect to a port of the "
+                                       "program, or let it listen on this one")
         yield cause
 
 

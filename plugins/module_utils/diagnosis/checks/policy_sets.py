@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from ...cluster.workloads import Pod
 from ...felix.names import set_name
 from ...finding import BROKEN, Code, Finding
 from ...netfilter.model import CurrentSet
@@ -15,14 +16,16 @@ from ...netfilter.nftables.model import NftTable
 from ...trace.evaluate.connection import connect
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import Branch
-from ...trace.model.ranges import Ranges, contains, intersect, union
-from ...trace.model.values import address_number
+from ...trace.model.ranges import Ranges, contains, intersect, only, union
+from ...trace.model.values import address_number, protocol_number
 from ..cause import Cause
 from ..check import Check, Hop
+from ..drops import drop_of
 from ..judge import judge
 from ..networks.engine import INGRESS
 from ..policies.calico_pods import calico_tables, local_pods, stable_endpoints
-from ..policies.denial import NETWORK_POLICY, denial_of
+from ..policies.denial import NETWORK_POLICY, contradicted, denial_of, denied
+from ..policies.objects import PolicyEnd, PolicyFlow, allowing_policies
 from ..policies.peers import Peer, labels_of, peers_of
 from ..policies.titles import address_in
 from ..view import NodeView
@@ -118,12 +121,36 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     if lacking := lacking_set(hop):
         yield lacking
         return
-    seen = address_in(hop.view, hop.exchange.last.branch.packets.source)
-    if denial.direction != INGRESS or not seen:
+    flow = _flow(hop)
+    allowing = allowing_policies(hop.view.workloads, denial, flow) if flow else None
+    if allowing:
+        yield contradicted(drop_of(hop.exchange), hop.view, hop.exchange, allowing)
         return
-    cause_with_source = cause._replace(text=cause.text + _about_source(hop, seen))
-    if cause_with_source != cause:
-        yield cause_with_source
+    detailed = denied(drop_of(hop.exchange), hop.view, hop.exchange, is_confirmed=allowing is not None)
+    seen = address_in(hop.view, hop.exchange.last.branch.packets.source)
+    if denial.direction == INGRESS and seen:
+        detailed = detailed._replace(text=detailed.text + _about_source(hop, seen))
+    if detailed != cause:
+        yield detailed
+
+
+def _flow(hop: Hop) -> PolicyFlow | None:
+    """Return the request as the deciding rule has seen it; None if a later packet is dropped, or a field is open."""
+    packets = hop.exchange.last.branch.packets
+    port = only(packets.destination_port)
+    protocol = next((name for name in ("tcp", "udp", "sctp") if protocol_number(name) == only(packets.protocol)), "")
+    if hop.exchange.later or not port or not protocol:
+        return None
+    return PolicyFlow(_end(hop.view, packets.source, hop.source_pod),
+                      _end(hop.view, packets.destination, hop.destination_pod), protocol, port)
+
+
+def _end(view: NodeView, addresses: Ranges, named: Pod | None) -> PolicyEnd:
+    address = address_in(view, addresses)
+    # A pod without a phase is only known from an EndpointSlice, which has no labels.
+    pods = [pod for pod in (named, *view.workloads.pods) if pod and pod.phase and address in pod.addresses]
+    return PolicyEnd(address, next((pod for pod in pods if not pod.is_host_network), None),
+                     is_host=bool(intersect(addresses, view.hosts)) or not intersect(addresses, view.pod_networks))
 
 
 def _is_tunnel_address(hop: Hop, address: str) -> bool:

@@ -52,7 +52,7 @@ def engine_cause(drop: Cause, view: NodeView | None, exchange: Exchange, is_esse
     if _is_invalid(exchange.last.branch):
         # Engines drop such packets whatever the policies allow.
         return None
-    return _denied(drop, view, exchange)
+    return denied(drop, view, exchange)
 
 
 def untracking_policy(view: NodeView, steps: Sequence[Step], consequence: str) -> Cause | None:
@@ -88,28 +88,45 @@ def _untracked(drop: Cause, view: NodeView, exchange: Exchange) -> Cause | None:
     return cause._replace(in_reply=drop.in_reply) if cause else None
 
 
-def _denied(drop: Cause, view: NodeView | None, exchange: Exchange) -> Cause:
+def denied(drop: Cause, view: NodeView | None, exchange: Exchange, is_confirmed: bool = False) -> Cause:
+    """Return the cause for a drop by the rules of policies. ``is_confirmed``: the objects deny the connection, too."""
     denial, branch = denial_of(view, exchange) if view else Denial(), exchange.last.branch
     text = f"a network policy stops the {'reply' if drop.in_reply else 'request'}"
-    text += _decision(denial, exchange.deciding_step)
+    text += _decision(denial, exchange.deciding_step, is_confirmed)
     if view and (seen := _seen(view, branch)):
         text += f". The policy saw {seen}"
     labels = [label for label in (denial.direction, *denial.labels) if label]
-    return drop._replace(code=NETWORK_POLICY, preposition="", text=text, fix=_fix(denial, branch),
+    return drop._replace(code=NETWORK_POLICY, preposition="", text=text, fix=_fix(denial, branch, is_confirmed),
                          policies=tuple(with_labels(name, labels) for name in denial.policies))
 
 
-def _decision(denial: Denial, step: Step) -> str:
+def contradicted(drop: Cause, view: NodeView, exchange: Exchange, allowing: Sequence[str]) -> Cause:
+    """Return the cause for a drop by the rules of policies, although the policies in ``allowing`` allow the request."""
+    engine = engine_of(exchange.deciding_step)
+    title = engine.title if engine else "the policy engine"
+    return drop._replace(
+        text=f"{allowing[0]} allows this {_traffic(denial_of(view, exchange))}, but in the rules of {title}, "
+             f"{drop.text}",
+        fix=f"The rules or sets of {title} on this node do not follow the objects. Check its log and its connection to "
+            "the API server, or restart it")
+
+
+def _traffic(denial: Denial) -> str:
+    return f"{denial.direction} {'to' if denial.direction == INGRESS else 'from'} {denial.endpoint}"
+
+
+def _decision(denial: Denial, step: Step, is_confirmed: bool) -> str:
     """Return the end of the sentence that says that a policy stops the packets."""
     names = ", ".join(denial.policies[:_MAX_NAMED])
     if len(denial.policies) > _MAX_NAMED:
         names += f" and {len(denial.policies) - _MAX_NAMED} more"
     names = with_labels(names, denial.traits)
-    traffic = f"{denial.direction} {'to' if denial.direction == INGRESS else 'from'} {denial.endpoint}"
+    traffic = _traffic(denial)
     if denial.is_explicit:
         return f": {names} denies {traffic if denial.direction else 'it'}"
     if denial.policies and denial.direction:
-        return f": no policy allows this {traffic}, which is selected by {names}"
+        refusal = "no policy allows" if is_confirmed else "the rules do not allow"
+        return f": {refusal} this {traffic}, which is selected by {names}"
     if denial.policies:
         return f" in chain {step.chain}. The policies there are {names}"
     if denial.direction:
@@ -130,7 +147,7 @@ def _seen(view: NodeView, branch: Branch) -> str:
     return " and ".join(parts)
 
 
-def _fix(denial: Denial, branch: Branch) -> str:
+def _fix(denial: Denial, branch: Branch, is_confirmed: bool) -> str:
     if not denial.direction:
         # The kind of the policy is unknown, so the fix of the code applies.
         return ""
@@ -138,4 +155,6 @@ def _fix(denial: Denial, branch: Branch) -> str:
     fix = f"If this is not intended, allow the connection {place}"
     if branch.original:
         fix += ". The rule must match the destination after translation, not the address and port of the Service"
+    if not is_confirmed and not denial.is_explicit:
+        fix += ". If a policy allows it already, check the program that writes these rules"
     return fix

@@ -22,7 +22,8 @@ _SUSPECTS = {
     "neighbour entry (ip neigh)",
     Place.IN_POD: "whether the pod listens on this port, and not only on 127.0.0.1; its own rules, such as those of a "
     "sidecar; and its routes and neighbour entries",
-    Place.BEYOND: "the hosts and firewalls from there on, and whether they have a route back to the packet's source",
+    Place.BEYOND: "the hosts and firewalls from there on, whether they have a route back to the packet's source, and "
+    "whether that route leads to the same node",
     Place.UNSEEN: "whether the client has sent in that time, and from that address; its routes and firewalls; and "
     "which host announces the destination by ARP or BGP"}
 _OF_TUNNEL = ("Also check that the tunnel's port is open, and the sender's checksum offload: ethtool -K DEVICE "

@@ -176,13 +176,14 @@ class Observation:
         if not path.request:
             return self._at_source(path)
         # A reset comes from the place that the request has reached.
-        in_reply = bool(path.reply) and path.attempt.outcome != AttemptOutcome.REFUSED
+        is_refused = path.attempt.outcome == AttemptOutcome.REFUSED
+        in_reply = bool(path.reply) and not is_refused
         last = _last_of_host(path.reply if in_reply else path.request)
-        place, other, where = self._place_after(last)
+        place, other, where = self._place_after(last, is_refused)
         if not path.is_tagged and place == Place.IN_NODE and not in_reply:
             place, where = Place.BEYOND, f"within {last.node} or behind it. Only the printed command shows more"
-        verb = "is refused" if path.attempt.outcome == AttemptOutcome.REFUSED else "is lost"
-        return Loss(place, last.node, other, f"the {'reply' if in_reply else 'request'} {verb} {where}", in_reply,
+        what = "the request is refused" if is_refused else f"{_missing_packet(last.seen, place)} is lost"
+        return Loss(place, last.node, other, f"{what} {where}", in_reply,
                     pod="" if place == Place.IN_NODE else last.seen.pod, is_stray=self._is_stray(last.seen))
 
     def _is_stray(self, seen: Sighting) -> bool:
@@ -201,23 +202,25 @@ class Observation:
                         pod=source)
         return Loss(Place.IN_NODE, path.node, "", f"the request is lost within {path.node}, before any interface")
 
-    def _place_after(self, last: ObservedStep) -> tuple[Place, str, str]:
+    def _place_after(self, last: ObservedStep, is_refused: bool) -> tuple[Place, str, str]:
         """Return ``place`` and ``other`` of a loss, and the words for them."""
         node, seen = last
+        it = "the request" if seen.kind == REQUEST and not is_refused else "it"
         if seen.pod and not seen.is_outgoing:
             return Place.IN_POD, seen.pod, f"in the pod {seen.pod} on {node}"
         if seen.pod and seen.exit:
-            return Place.BEYOND, "", f"after it leaves the pod {seen.pod} on {seen.link}, past the rules of {node}"
+            return Place.BEYOND, "", f"after {it} leaves the pod {seen.pod} on {seen.link}, past the rules of {node}"
         if seen.pod:
             return Place.IN_NODE, "", f"within {node}, after it has left the pod {seen.pod}"
-        if seen.exit == TO_POD and seen.destination not in self._reports[node].pods:
+        # If the watched pod has not seen a request that is refused, another one has got it.
+        if seen.exit == TO_POD and (is_refused or seen.destination not in self._reports[node].pods):
             return Place.IN_POD, seen.destination, f"behind {seen.link} of {node}, where {seen.destination} should be"
         if seen.exit not in (TO_NETWORK, INTO_VPN):
             verb = "enters" if seen.is_outgoing else "arrives on"
             return Place.IN_NODE, "", f"within {node}, after it {verb} {seen.link}"
-        return self._place_outside(last)
+        return self._place_outside(last, it)
 
-    def _place_outside(self, last: ObservedStep) -> tuple[Place, str, str]:
+    def _place_outside(self, last: ObservedStep, it: str) -> tuple[Place, str, str]:
         node, seen = last
         destination = seen.outer_destination or seen.destination
         owners = (self._owner(address) for address in (seen.next_hop, destination))
@@ -225,7 +228,7 @@ class Observation:
         if other in self._reports:
             return Place.BETWEEN, other, f"between {node} and {other}"
         unwatched = f". {other} was not watched" if other else ""
-        return Place.BEYOND, other, f"after it leaves {node} on {seen.link} for {destination}{unwatched}"
+        return Place.BEYOND, other, f"after {it} leaves {node} on {seen.link} for {destination}{unwatched}"
 
     def _owner(self, address: str) -> str:
         owners = [node for node, report in self._reports.items() if address in (*report.addresses, *report.pods)]
@@ -263,6 +266,14 @@ class Observation:
             if is_of_pod or (loss.place == Place.IN_NODE and asked.sender in ("", *report.addresses)):
                 reply = "neighbour advertisement" if ":" in asked.address else "ARP reply"
                 yield f"no {reply} for {asked.address} ({asked.pod or loss.node} {asked.link})"
+
+
+def _missing_packet(last: Sighting, place: Place) -> str:
+    if last.kind != REQUEST:
+        return "the reply"
+    # Nothing has watched the rest of the way, and a reply can take another one.
+    is_unwatched = place == Place.BEYOND or (place == Place.IN_POD and not last.pod)
+    return "the request or its reply" if is_unwatched else "the request"
 
 
 def _last_of_host(steps: Sequence[ObservedStep]) -> ObservedStep:

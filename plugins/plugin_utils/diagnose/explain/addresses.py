@@ -25,12 +25,13 @@ from ....module_utils.kube_proxy.objects.cluster import Cluster
 from ....module_utils.kube_proxy.objects.services import ServicePort
 from ....module_utils.messages import short_repr
 from .destination import AskedFrontend, Destination, Lookup, read_newest, single_endpoint
-from .names import Target, canonical, family_at
+from .names import Target, canonical, family_at, is_loopback
 from .pods import guess_node, is_in_disabled_pool, is_within, objects_of, pod_at, running_pods
 from .services import service_named, to_service
 
 #: The values of hostIP that stand for all addresses of the node.
 _ANY = ("", "0.0.0.0", "::")
+OUTSIDE_TITLE = "a host outside the cluster"
 
 
 def read_addresses(items: Sequence[Any]) -> Cluster:
@@ -46,7 +47,7 @@ def node_at(address: str, cluster: Cluster) -> str:
 
 def service_port_at(target: Target, cluster: Cluster) -> ServicePort | None:
     """Return the service port that has address and port of a destination as a frontend."""
-    own = [target.address] if node_at(target.address, cluster) else []
+    own = [target.address] if node_at(target.address, cluster) or is_loopback(target.address) else []
     return next((port for port in cluster.ports[family_at(target.address)] for frontend in frontends_of(port, own)
                  if (frontend.address, (frontend.port, port.key.protocol)) == (target.address, target.numbered_port)),
                 None)
@@ -75,6 +76,8 @@ def to_address(lookup: Lookup) -> Destination:
     if not port:
         raise lookup.target.error("an address needs the number of a port")
     service_port = service_port_at(lookup.target, cluster)
+    if is_loopback(address):
+        _check_loopback(lookup, cluster, service_port)
     if service_port and (service := service_named(*service_port.key[:2], lookup.items)):
         return to_service(lookup, service, service_port)
     if node := node_at(address, cluster):
@@ -100,7 +103,18 @@ def to_address(lookup: Lookup) -> Destination:
     if node or (is_within(address, pool_networks(raw for raw in lookup.items if isinstance(raw, dict)))
                 and not is_in_disabled_pool(address, lookup.items)):
         return _at_host(lookup, POD, "a pod", port, node)
-    return _at_host(lookup, OUTSIDE_HOST, "a host outside the cluster", port)
+    return _at_host(lookup, OUTSIDE_HOST, OUTSIDE_TITLE, port)
+
+
+def _check_loopback(lookup: Lookup, cluster: Cluster, service_port: ServicePort | None) -> None:
+    """Raise ``ValueError`` unless a loopback address stands for a node port of the source's own node."""
+    source, target = lookup.source, lookup.target
+    if not source.node or not all(node_at(address, cluster) for address in source.addresses):
+        raise target.error(f"a connection to {target.address} stays inside {source.title}. For a node port on this "
+                           "address, the source must be a node or a pod with hostNetwork")
+    if not service_port:
+        raise target.error(f"no Service has the {family_at(target.address)} node port {target.port}, and "
+                           f"{target.address} is accepted only for node ports")
 
 
 def _host_ports(lookup: Lookup, node: str, port: tuple[int, str]) -> Iterator[Destination]:

@@ -8,26 +8,33 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ....module_utils.diagnosis.cause import NOT_DIAGNOSED, UNCERTAIN, Cause, Status
+from ....module_utils.diagnosis.cause import Cause, Status
 from ....module_utils.diagnosis.check import CHECK_FAILED
 from ....module_utils.diagnosis.coverage import LARGE_PACKETS, SIDECAR
+from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from ....module_utils.finding import BROKEN, NOTE, Finding
 from ....module_utils.messages import first_names, printable
 from ....module_utils.text_enum import TextEnum
-from ....module_utils.trace.model.rules import DNAT, DROP, REJECT
+from ....module_utils.trace.model.rules import DNAT
 from ...common.report.host_ranges import compact_hosts
-from ..across.mtu import LARGE_PACKETS_LOST, MTU_TOO_LARGE
+from ..across.mtu import LARGE_PACKETS_LOST
 from ..connect.observed import ObservedPath
 from ..report.audit import wrap
+from .addresses import OUTSIDE_TITLE
+from .basis import outlasts_handshake, with_basis
 from .follow import Follower
-from .paths import Path, Problem, describe_step
+from .paths import Basis, Path, Problem, describe_step
 from .probe_answer import Proof
 from .probes import Probes
 from .question import Question
+from .watched import Watched
 
 #: Number of causes, endpoints or conditions that the lines name. The page has all paths.
 _MAX_NAMED = 3
 _INDENT = 10
+_LABELS = {Basis.SHOWN: "Cause", Basis.RISK: "Check", Basis.MISSING: "Missing"}
+#: Stands for the fix in the finding of a risk.
+_UNCONFIRMED = "Check whether this stops the connection, before you change anything"
 
 #: A label and a text.
 Line = tuple[str, str]
@@ -75,37 +82,47 @@ class Answer(NamedTuple):
 
 def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
     """Return the answer when no node is waiting. ``probes``: the real connections, if they were asked for."""
-    question, remarks = follower.question, follower.remarks
-    traced = _without_advice(follower.paths)
+    question, traced = follower.question, follower.paths
+    remarks, risks = follower.remarks, {finding._replace(fix=_UNCONFIRMED): nodes
+                                        for finding, nodes in follower.risks.items()}
     predicted, _summary = _predict(traced, remarks)
-    paths, notes = traced, _notes(follower)
-    proof = Proof(question, paths, probes) if probes else None
+    proof = Proof(question, traced, probes) if probes else None
+    paths = traced = proof.watched.predicted if proof else with_basis(traced, ())
     if probes and proof and predicted is not Word.YES and _overrules(proof, traced):
+        traced, risks = [path._replace(basis=Basis.REFUTED) for path in traced], {}
         paths = [path._replace(problem=None, endpoint=path.endpoint or _some(proof.watched.reached)) for path in traced]
         proof = Proof(question, paths, probes)
-        notes += [f"{node}: real connections pass, although the model says: {cause.evidence}"
-                  for node, cause in dict.fromkeys(_problems(traced))]
+    notes = _notes(follower, {**remarks, **risks}, traced)
     word, summary = _conclude(question, paths, remarks, proof)
     unchecked = _unchecked(paths, remarks, proof)
+    details = [*_details(word, paths, unchecked, proof), *_remarks(remarks, risks, proof)]
+    if proof:
+        details += [*proof.causes(), *proof.tests(_expects_success(predicted, traced, proof))]
     return Answer(
-        word, summary=summary, question=f"Can {question.source.title} reach {question.destination.title}?",
-        details=list(_details(word, predicted, paths, remarks, unchecked, proof)), notes=notes, paths=traced,
-        findings=_findings(question.destination.name, paths, remarks, proof), unchecked=unchecked,
-        caveat=_caveat(question, proof), observed=proof.watched.distinct if proof else ())
+        word, summary=summary, question=f"Can {question.source.title} reach {_destination(question, traced)}?",
+        details=details, notes=notes, paths=traced, unchecked=unchecked, caveat=_caveat(question, proof),
+        findings=_findings(question.destination.name, paths, {**remarks, **risks}, proof),
+        observed=proof.watched.distinct if proof else ())
+
+
+def _destination(question: Question, paths: Sequence[Path]) -> str:
+    """Return the title of the destination. Only the state of a node shows all the addresses that it has."""
+    frontend = question.frontend
+    owners = [visit.node for path in paths for visit in path.visits if visit.is_local and not visit.is_translated]
+    if frontend.kind == OUTSIDE_HOST and owners:
+        return question.destination.title.replace(OUTSIDE_TITLE, f"node {owners[0]}")
+    return question.destination.title
+
+
+def _expects_success(predicted: Word, paths: Sequence[Path], proof: Proof) -> bool | None:
+    if proof.has_failed and all(path.basis is Basis.REFUTED for path in paths):
+        # The model has no reason left for the failure.
+        return True
+    return {Word.YES: True, Word.NO: False}.get(predicted)
 
 
 def _overrules(proof: Proof, paths: Sequence[Path]) -> bool:
-    return proof.refutes_doubts and not any(map(_outlasts_handshake, paths))
-
-
-def _outlasts_handshake(path: Path) -> bool:
-    """Return whether a path has a problem that a few small packets cannot refute."""
-    if path.problem is None:
-        return False
-    # A condition, such as a rate limit or a size, can be true for other packets.
-    is_conditional = bool(path.assumptions) and path.status == Status.FAILS
-    return is_conditional or any(visit.stops_later for visit in path.visits) or path.problem.cause.code in (
-        CHECK_FAILED, MTU_TOO_LARGE)
+    return proof.refutes_doubts and not any(map(outlasts_handshake, paths))
 
 
 def format_answer(answer: Answer, width: int) -> list[str]:
@@ -121,38 +138,25 @@ def format_answer(answer: Answer, width: int) -> list[str]:
     return lines
 
 
-def _without_advice(paths: Sequence[Path]) -> list[Path]:
-    """Replace the fix of each rule that may or may not stop the connection. Nobody should open a firewall for that."""
-    all_fail = all(path.status == Status.FAILS for path in paths)
-    reviewed = []
-    for path in paths:
-        is_certain = all_fail or (path.status == Status.FAILS and not path.assumptions)
-        if path.problem and not is_certain:
-            node, cause = path.problem
-            if cause.step and cause.step.effect in (DROP, REJECT):
-                path = path._replace(problem=Problem(node, cause._replace(fix=UNCERTAIN.fix)), needs_test=True)
-        reviewed.append(path)
-    return reviewed
-
-
-def _predict(paths: Sequence[Path], remarks: Findings) -> tuple[Word, str]:
-    """Return word and summary by the model alone."""
+def _predict(paths: Sequence[Path], remarks: Findings, watched: Watched | None = None) -> tuple[Word, str]:
+    """Return word and summary by the model. Nodes and endpoints that were ``watched`` replace the predicted ones."""
     if all(path.status == Status.WORKS for path in paths):
-        return _if_all_work(paths, remarks)
+        return _if_all_work(paths, remarks, watched)
     if all(path.status == Status.FAILS for path in paths):
         return Word.NO, "No."
     return _if_mixed(paths)
 
 
-def _if_all_work(paths: Sequence[Path], remarks: Findings) -> tuple[Word, str]:
-    reached = _some(path.endpoint for path in paths)
+def _if_all_work(paths: Sequence[Path], remarks: Findings, watched: Watched | None) -> tuple[Word, str]:
+    reached, nodes = _some(path.endpoint for path in paths), {visit.node for path in paths for visit in path.visits}
+    if watched and watched.has_other_ways:
+        reached, nodes = _some(watched.reached), {step.node for path in watched.answered for step in path.request}
     if any(finding.code == CHECK_FAILED.name for finding in remarks):
         return Word.UNKNOWN, "Unknown."
     if broken := _broken_codes(remarks):
         rest = "their large packets are lost" if LARGE_PACKETS_LOST.name in broken else "others fail"
         return Word.PARTLY, f"Not always. New connections reach {reached}, but {rest}."
-    nodes = compact_hosts(sorted({visit.node for path in paths for visit in path.visits}))
-    return Word.YES, f"Yes. Request and reply pass {nodes}. Connections reach {reached}."
+    return Word.YES, f"Yes. Request and reply pass {compact_hosts(sorted(nodes))}. Connections reach {reached}."
 
 
 def _if_mixed(paths: Sequence[Path]) -> tuple[Word, str]:
@@ -170,7 +174,7 @@ def _if_mixed(paths: Sequence[Path]) -> tuple[Word, str]:
 
 def _conclude(question: Question, paths: Sequence[Path], remarks: Findings, proof: Proof | None) -> tuple[Word, str]:
     """Return word and summary. Real packets overrule the model."""
-    word, summary = _predict(paths, remarks)
+    word, summary = _predict(paths, remarks, proof.watched if proof else None)
     if proof is None:
         return word, summary
     watched = proof.watched
@@ -193,6 +197,10 @@ def _objection(proof: Proof) -> tuple[Word, str] | None:
         return Word.PARTLY, "Not always. A real connection failed."
     if proof.has_failed:
         return Word.NO, "No. Real connections fail."
+    if proof.server_failures:
+        word, start = (Word.NO, "No") if proof.server_failures == len(proof.outcomes) else (Word.PARTLY, "Not always")
+        return word, (f"{start}. The DNS server is reached, but {proof.server_failures} of {len(proof.outcomes)} real "
+                      "queries get the reply SERVFAIL.")
     if failing := _some(endpoint.name for endpoint in proof.failing):
         return Word.PARTLY, f"Not always. Real connections to {failing} fail."
     if proof.loses_large_packets:
@@ -202,7 +210,7 @@ def _objection(proof: Proof) -> tuple[Word, str] | None:
 
 def _contradicts_no(question: Question, paths: Sequence[Path], proof: Proof) -> bool:
     reaches_endpoint = bool(question.source.node and question.endpoints.keys() & proof.watched.reached)
-    return reaches_endpoint and not proof.has_failed and not any(map(_outlasts_handshake, paths))
+    return reaches_endpoint and not proof.has_failed and not any(map(outlasts_handshake, paths))
 
 
 def _caveat(question: Question, proof: Proof | None) -> str:
@@ -215,18 +223,22 @@ def _caveat(question: Question, proof: Proof | None) -> str:
     return "A prediction: no packet has proved it." if proof else "A prediction: nodenet_connect=true tests it."
 
 
-def _notes(follower: Follower) -> list[str]:
+def _notes(follower: Follower, remarks: Findings, paths: Sequence[Path]) -> list[str]:
     nodes_by_text = dict(follower.notes)
-    for finding, nodes in follower.remarks.items():
+    for finding, nodes in remarks.items():
         if finding.severity == NOTE:
-            nodes_by_text[f"{finding.evidence} ({finding.code})"] = nodes
+            nodes_by_text[f"{finding.evidence} ({finding.code})"] = set(nodes)
+    for node, cause in _problems(paths, Basis.REFUTED):
+        nodes_by_text.setdefault(f"real connections pass, although the model says: {cause.evidence}", set()).add(node)
     return [*follower.question.notes, *(_on_nodes(nodes, text) for text, nodes in nodes_by_text.items())]
 
 
 def _findings(subject: str, paths: Sequence[Path], remarks: Findings, proof: Proof | None) -> Findings:
     stopping: dict[Finding, set[str]] = {}
-    for node, cause in _problems(paths):
+    for node, cause in _problems(paths, Basis.SHOWN, Basis.MISSING):
         stopping.setdefault(cause.finding([subject]), set()).add(node)
+    for node, cause in _problems(paths, Basis.RISK):
+        stopping.setdefault(cause._replace(fix=_UNCONFIRMED).finding([subject]), set()).add(node)
     measured = {**proof.findings(), **proof.watched.findings(subject)} if proof else {}
     return {**stopping, **remarks, **measured}
 
@@ -243,65 +255,60 @@ def _unchecked(paths: Sequence[Path], remarks: Findings, proof: Proof | None) ->
             if subject not in settled]
 
 
-def _details(word: Word, predicted: Word, paths: Sequence[Path], remarks: Findings, unchecked: Sequence[str],
-             proof: Proof | None) -> Iterator[Line]:
+def _details(word: Word, paths: Sequence[Path], unchecked: Sequence[str], proof: Proof | None) -> Iterator[Line]:
     if word is Word.YES and unchecked:
         yield "Not checked", "; ".join(unchecked)
     if proof:
         yield from proof.watched.lines()
-    if word is Word.YES:
+    example = proof.watched.example if proof else paths[0]
+    if word is Word.YES and example:
         yield from (("Rule", f"{visit.node}: {describe_step(step)}")
-                    for visit in paths[0].visits for step in visit.steps if step.effect == DNAT)
-    yield from _causes(paths, has_failed=bool(proof and proof.has_failed),
-                       is_settled=bool(proof and proof.watched.has_all_causes))
-    yield from _remarks(remarks)
-    if proof:
-        yield from proof.causes()
-        yield from proof.tests(expected={Word.YES: True, Word.NO: False}.get(predicted))
+                    for visit in example.visits for step in visit.steps if step.effect == DNAT)
+    yield from _causes(paths, is_settled=bool(proof and proof.watched.has_all_causes))
 
 
-def _causes(paths: Sequence[Path], has_failed: bool, is_settled: bool) -> Iterator[Line]:
-    """Yield the problems of the paths.
-
-    ``has_failed``: a real connection has, so no fix needs to advise one. ``is_settled``: its cause is known, too.
-    """
-    causes: dict[Cause, set[str]] = {}
-    for node, cause in _problems(paths):
-        causes.setdefault(cause, set()).add(node)
-    to_test = {cause for _node, cause in _problems(path for path in paths if path.needs_test)}
-    for cause, nodes in list(causes.items())[:_MAX_NAMED]:
-        if is_settled and cause.outcome == Status.UNKNOWN:
+def _causes(paths: Sequence[Path], is_settled: bool) -> Iterator[Line]:
+    """Yield the problems of the paths. ``is_settled``: the causes of all real losses are known."""
+    causes: dict[tuple[Basis, Cause], set[str]] = {}
+    for basis in (Basis.SHOWN, Basis.RISK, Basis.MISSING):
+        for node, cause in _problems(paths, basis):
+            causes.setdefault((basis, cause), set()).add(node)
+    for (basis, cause), nodes in list(causes.items())[:_MAX_NAMED]:
+        if is_settled and basis is not Basis.SHOWN:
             yield "Note", _on_nodes(nodes, f"{cause.evidence} ({cause.code.name})")
-            continue
-        advises_test = cause in to_test or (cause.code == UNCERTAIN and not cause.fix)
-        if advises_test and has_failed:
-            cause = cause._replace(fix="Check what the named rule does")
-        yield from _cause_lines(cause, nodes)
-    if len(causes) > _MAX_NAMED:
-        yield "Cause", f"{len(causes) - _MAX_NAMED} more on the page"
+        else:
+            yield from _cause_lines(basis, cause, nodes)
+    for basis, _cause in list(causes)[_MAX_NAMED:_MAX_NAMED + 1]:
+        yield _LABELS[basis], f"{len(causes) - _MAX_NAMED} more on the page"
 
 
-def _cause_lines(cause: Cause, nodes: Collection[str]) -> Iterator[Line]:
+def _cause_lines(basis: Basis, cause: Cause, nodes: Collection[str]) -> Iterator[Line]:
     text, fix = _on_nodes(nodes, f"{cause.text} ({cause.code.name})"), cause.fix or cause.code.fix
-    if cause.code == NOT_DIAGNOSED:
-        yield "Missing", f"{text}. {fix}"
+    if basis is Basis.MISSING:
+        yield _LABELS[basis], f"{text}. {fix}"
         return
-    yield "Cause", text
+    yield _LABELS[basis], text
     if cause.step:
         yield "Rule", describe_step(cause.step)
-    yield "Fix", fix
+    if basis is Basis.SHOWN:
+        yield "Fix", fix
 
 
-def _remarks(remarks: Findings) -> Iterator[Line]:
+def _remarks(remarks: Findings, risks: Findings, proof: Proof | None) -> Iterator[Line]:
+    """Yield what stops no path. If real connections are lost on other nodes, it is not their cause."""
+    places = {node for loss in proof.watched.by_loss for node in loss.nodes} if proof else set()
     for finding, nodes in sorted(remarks.items(), key=lambda remark: remark[0].severity != BROKEN):
         if finding.severity != NOTE:
-            label = "Cause" if finding.severity == BROKEN else "Warning"
+            may_explain = not places or (places.intersection(nodes) and finding.code != LARGE_PACKETS_LOST.name)
+            label = "Cause" if finding.severity == BROKEN and may_explain else "Warning"
             yield label, _on_nodes(nodes, f"{finding.evidence} ({finding.code})")
             yield "Fix", finding.fix
+    yield from (("Check", _on_nodes(nodes, f"{finding.evidence} ({finding.code})"))
+                for finding, nodes in risks.items() if finding.severity != NOTE)
 
 
-def _problems(paths: Iterable[Path]) -> list[Problem]:
-    return [path.problem for path in paths if path.problem]
+def _problems(paths: Iterable[Path], *bases: Basis) -> list[Problem]:
+    return [path.problem for path in paths if path.problem and path.basis in bases]
 
 
 def _with_status(paths: Sequence[Path], status: str) -> list[Path]:

@@ -15,7 +15,7 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.kinds import markers
 from ....module_utils.cluster.listing import RESOURCES, Pager
 from ....module_utils.cluster.reduce import has_calico
-from ....module_utils.cluster.workloads import POD
+from ....module_utils.cluster.workloads import NAMESPACE, NETWORK_POLICY, POD
 from ....module_utils.diagnosis.networks.all_cnis import pool_networks, read_cnis
 from ....module_utils.diagnosis.networks.cni import CniSign, field_of
 from ....module_utils.netfilter.model import FAMILIES
@@ -80,9 +80,15 @@ class _Reader:
 
     def endpoints(self, namespace: str, service: str) -> None:
         """Read the EndpointSlices and the Pods of a Service. If it selects none, read all of its namespace."""
-        self.select("EndpointSlice", namespace, label_selector=f"{SERVICE_LABEL}={service}")
+        slices = self.select("EndpointSlice", namespace, label_selector=f"{SERVICE_LABEL}={service}")
         selector = (self._objects.get(("Service", namespace, service), {}).get("spec") or {}).get("selector")
         if not selector:
+            # Policies select these pods by their labels.
+            addresses = [address for item in slices for endpoint in item.get("endpoints") or ()
+                         if endpoint.get("nodeName") for address in endpoint.get("addresses") or ()]
+            with suppress(Forbidden, ClusterFileError):
+                for address in addresses[:_MOST_SEARCHES]:
+                    self.select("Pod", namespace, field_selector=f"status.podIP={address}")
             return
         try:
             if not self.select("Pod", namespace, ",".join(f"{key}={value}" for key, value in selector.items())):
@@ -117,9 +123,13 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             _read_rivals(reader)
         except Forbidden as error:
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
-    # Only Calico's rules name policies.
-    resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items() if kind != POD}
-    policies = read_workloads(api, {**resources, **ROUTING_RESOURCES}, reader.notes, limit) if is_calico else []
+    if is_calico:
+        resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items() if kind != POD}
+        policies = read_workloads(api, {**resources, **ROUTING_RESOURCES}, reader.notes, limit)
+    else:
+        # Most answers do not need them. A denial says so if it rests on the rules alone.
+        policies = read_workloads(api, {kind: WORKLOAD_RESOURCES[kind] for kind in (NAMESPACE, NETWORK_POLICY)}, [],
+                                  limit)
     return [*reader.items, *policies, *reader.markers], list(dict.fromkeys(reader.notes))
 
 

@@ -21,6 +21,7 @@ from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.reconcile.drift import NOT_MASQUERADED
 from ....module_utils.trace.model.values import network_ranges
+from .basis import lacks_input
 from .crossing import Departure, NodeEnd, crossing_cause, end_of, returning_cause
 from .hidden_client import HiddenClient, hidden_client, with_hidden_client
 from .hops import Request, Way, ways_through
@@ -52,6 +53,8 @@ class Follower:
         #: What the traces could not take into account, and the findings that stop no path; each with its nodes.
         self.notes: dict[str, set[str]] = {}
         self.remarks: dict[Finding, set[str]] = {}
+        #: What may stop a path that has another problem, too.
+        self.risks: dict[Finding, set[str]] = {}
         self._paths: list[Path] = []
         self._ends: dict[str, NodeEnd | None] = {}
         self._arrivals: dict[str, list[_Arrival]] = {}
@@ -116,7 +119,7 @@ class Follower:
         for arrival in self._arrivals.pop(node):
             unread = Problem(node, cause._replace(outcome=Status.UNKNOWN))
             for problem in filter(None, (arrival.bypass, arrival.doubt and unread)):
-                self._remark(*problem)
+                self._remark(problem.node, problem.cause._replace(outcome=Status.UNKNOWN))
             self._end((*arrival.visits, Visit(node)), arrival.doubt or unread)
 
     def _ways(self, view: NodeView, arrival: _Arrival) -> list[Way]:
@@ -197,7 +200,9 @@ class Follower:
         self.notes.setdefault(text, set()).add(node)
 
     def _remark(self, node: str, cause: Cause) -> None:
-        self.remarks.setdefault(cause.finding([self.question.destination.name]), set()).add(node)
+        is_risk = cause.outcome == Status.UNKNOWN and not lacks_input(cause)
+        findings = self.risks if is_risk else self.remarks
+        findings.setdefault(cause.finding([self.question.destination.name]), set()).add(node)
 
     def _end(self, visits: tuple[Visit, ...], problem: Problem | None) -> None:
         endpoint = next(filter(None, (self.question.endpoints.get(visit.target) for visit in reversed(visits))), None)

@@ -309,4 +309,5 @@ def _visit(hop: Hop, has_open_fields: bool) -> Visit:
         steps=[step for step in branch.all_steps() if not step.mismatch],
         reply_steps=[step for end in hop.exchange.later[:1] for step in end.branch.all_steps()],
         coverage=coverage_of(hop, _leaves_cluster(hop)),
+        is_local=not subtract(packets.destination, hop.view.rules.local),
         stops_later=len(hop.exchange.later) > 1 and hop.exchange.last.verdict in (DROP, REJECT))

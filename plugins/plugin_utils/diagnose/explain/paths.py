@@ -10,7 +10,21 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ....module_utils.diagnosis.cause import Cause, Status
+from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.model.packets import Step
+
+
+class Basis(TextEnum):
+    """What speaks for the problem of a path. ``basis.py`` decides it."""
+
+    #: The state of a node, or real packets. Only such a problem is called a cause, and has a fix.
+    SHOWN = "shown"
+    #: It may stop the connection.
+    RISK = "risk"
+    #: A part of the path could not be evaluated.
+    MISSING = "missing"
+    #: Real packets have passed it.
+    REFUTED = "refuted"
 
 
 class Problem(NamedTuple):
@@ -45,6 +59,8 @@ class Visit(NamedTuple):
     stops_later: bool = False
     #: The request was also traced inside the pod that has the target.
     enters_pod: bool = False
+    #: The node itself has the target's address.
+    is_local: bool = False
 
 
 class Path(NamedTuple):
@@ -54,8 +70,12 @@ class Path(NamedTuple):
     #: Such as ``web-1 10.244.1.11:8080``; empty if no endpoint was selected.
     endpoint: str
     problem: Problem | None
-    #: A rule may or may not stop the connection, so the fix only advises a test.
-    needs_test: bool = False
+    basis: Basis = Basis.SHOWN
+
+    @property
+    def target(self) -> str:
+        """Address and port to which the request goes in the end; empty if no node was traced."""
+        return next((visit.target for visit in reversed(self.visits) if visit.target), "")
 
     @property
     def status(self) -> str:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ....module_utils.diagnosis import coverage
 from ....module_utils.diagnosis.cause import Status
@@ -88,6 +88,17 @@ class Proof:
         self.doubt = next(filter(None, (endpoint.doubt for endpoint in self._tried)), "")
 
     @property
+    def outcomes(self) -> list[AttemptOutcome]:
+        """Those of all connections to the frontend."""
+        attempts = [self._probes.frontend, *(path.attempt for path in self.watched.paths)]
+        return [attempt.outcome for attempt in attempts if attempt]
+
+    @property
+    def server_failures(self) -> int:
+        """How many queries to the frontend have got the reply SERVFAIL."""
+        return self.outcomes.count(AttemptOutcome.SERVER_FAILURE)
+
+    @property
     def _is_other_way(self) -> bool:
         """The Service works, but nothing else does: a policy can tell the two apart if the node masquerades."""
         return self._result is Result.WORKS and all(endpoint.attempt.outcome in LOST for endpoint in self._tried)
@@ -162,14 +173,17 @@ class Proof:
 
     def causes(self) -> Iterator[tuple[str, str]]:
         """Yield labels and texts for the findings, and for large packets that vanish without harm."""
-        # The place of a loss says more than that an endpoint fails.
-        findings = {finding: nodes for finding, nodes in self.findings().items()
-                    if finding.code != ENDPOINT_FAILS.name or not self.watched.by_loss}
-        for finding, nodes in list(findings.items())[:_MAX_NAMED]:
-            yield "Cause", f"{min(nodes)}: {finding.evidence} ({finding.code})"
-        if len(findings) > _MAX_NAMED:
-            yield "Cause", f"{len(findings) - _MAX_NAMED} more of these"
-        yield from (("Fix", fix) for fix in dict.fromkeys(finding.fix for finding in findings))
+        findings = self.findings()
+        causes = {finding: nodes for finding, nodes in findings.items() if finding.code != ENDPOINT_FAILS.name}
+        yield from _named("Cause", causes)
+        yield from (("Fix", fix) for fix in dict.fromkeys(finding.fix for finding in causes))
+        # That an endpoint fails is no cause, and the place of a loss says more.
+        if len(causes) < len(findings) and not self.watched.by_loss:
+            yield from _named("Check", {finding: nodes for finding, nodes in findings.items() if finding not in causes})
+            yield "Check", ENDPOINT_FAILS.fix
+        if self.server_failures:
+            yield "Check", ("The network delivers the queries that get SERVFAIL. Check the log of the DNS server, and "
+                            "each upstream server to which it forwards")
         losing = [endpoint for endpoint in self._tried if endpoint.vanished]
         yield from (("Warning", endpoint.vanished) for endpoint in losing[:_MAX_NAMED] if not endpoint.is_hit)
 
@@ -199,6 +213,8 @@ class Proof:
         return f"{text} {self._comparison(expected)}"
 
     def _comparison(self, expected: bool | None) -> str:
+        if self.server_failures and not self.has_failed:
+            return "The path works, but the server fails."
         if not self.has_failed and (self.loses_large_packets or self.doubt):
             return "A handshake has only small packets."
         if not expected and self.refutes_doubts:
@@ -234,6 +250,13 @@ class Proof:
         way = "in both directions" if all(endpoint.has_way_back for endpoint in sizes) else "from the source"
         tested = first_names([endpoint.name for endpoint in sizes], _MAX_NAMED)
         return f"Packets of {min(sizes.values())} bytes pass {way} for {tested}."
+
+
+def _named(label: str, findings: Mapping[Finding, set[str]]) -> Iterator[tuple[str, str]]:
+    for finding, nodes in list(findings.items())[:_MAX_NAMED]:
+        yield label, f"{min(nodes)}: {finding.evidence} ({finding.code})"
+    if len(findings) > _MAX_NAMED:
+        yield label, f"{len(findings) - _MAX_NAMED} more of these"
 
 
 def _by_endpoint(question: Question, paths: Sequence[Path]) -> dict[str, list[Path]]:

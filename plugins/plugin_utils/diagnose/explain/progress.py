@@ -84,6 +84,15 @@ class Progress:
                     fix="Add it to the inventory and to --limit. If its host has another name, set node_name"))
         return unread
 
+    def follow_sightings(self) -> None:
+        """Begin the prediction again if a client outside was only seen to arrive at other nodes than it assumes."""
+        question = self.follower.question
+        if question.source.node or not (self.probes and self.probes.pursuit):
+            return
+        entries = [path.request[0].node for path in self.probes.pursuit.paths if path.request]
+        if entries and question.frontend.node not in entries:
+            self.follower = Follower(question.arriving_at(entries[0]))
+
     def watch(self, host_of: Callable[[str], str], show: Callable[[str], None]) -> dict[str, str]:
         """Go on with the real connections when all nodes were read. Return the hosts that have a request, by node."""
         if self.probes is None:

@@ -46,6 +46,15 @@ class Question(NamedTuple):
     #: See ``NodeView.objects``. The ConfigMap of kube-proxy is there, too.
     objects: Sequence[Any] = ()
     workloads: AskedWorkloads = AskedWorkloads()
+    #: The one of the notes that says at which node a client outside is assumed to arrive.
+    entry_note: str = ""
+
+    def arriving_at(self, node: str) -> Question:
+        """Return the question for a client outside whose packets were seen to arrive at a node."""
+        frontends = [self.frontend._replace(node=node), *self.destination.frontends[1:]]
+        note = f"The packets of {self.source.title} were seen to arrive at {node}, not at {self.frontend.node}"
+        return self._replace(destination=self.destination._replace(frontends=frontends), entry_note=note,
+                             notes=[*(text for text in self.notes if text != self.entry_note), note])
 
     def pod_with(self, address: str) -> Pod | None:
         """Return the running Pod that the question means by an address."""
@@ -101,10 +110,12 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
     destination = _find_destination(lookup)
     _check_options(lookup, destination)
     first, endpoints = destination.frontends[0], list(destination.endpoints or ())
+    entry_note = ""
     if not source.node and not via:
         entry = first.node if len(destination.frontends) == 1 else "the node of each endpoint"
-        notes.append(f"{source.title} is taken for a host outside the cluster whose packets arrive at {entry}. "
-                     "nodenet_via selects another node")
+        entry_note = (f"{source.title} is taken for a host outside the cluster whose packets arrive at {entry}. "
+                      "nodenet_via selects another node")
+        notes.append(entry_note)
     if first.service:
         cluster = cluster._replace(ports={first.family: (first.service,)},
                                    endpoints={**cluster.endpoints, first.family: {first.service.key: endpoints}})
@@ -112,7 +123,7 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
                     pool_networks(raw for raw in items if isinstance(raw, dict)), notes,
                     [*(raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS),
                      *reduce_objects(list(filter(is_proxy_config, items)))],
-                    asked_workloads(items, source, destination, notes))
+                    asked_workloads(items, source, destination, notes), entry_note)
 
 
 def _find_destination(lookup: Lookup) -> Destination:

@@ -7,9 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ....module_utils.diagnosis.cause import NOT_DIAGNOSED, Status
 from ....module_utils.diagnosis.judge import DIVERTED, OLD_RULES, UNMASQUERADED
-from ....module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.probes.counter_names import BEYOND_MODEL
 from ....module_utils.probes.model import AttemptOutcome, LossCause
@@ -17,7 +15,8 @@ from ....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, loss_with_cause
 from ..connect.measurement import Result
 from ..connect.observed import Loss, ObservedPath, Place, step_lines
-from .paths import Path
+from .basis import with_basis
+from .paths import Basis, Path
 from .question import Question
 
 PACKET_LOST = Code(
@@ -32,7 +31,7 @@ class Watched:
     """The observed paths beside the predicted ones."""
 
     def __init__(self, question: Question, predicted: Sequence[Path], observed: Sequence[ObservedPath]) -> None:
-        self._predicted, frontend = predicted, question.frontend
+        frontend = question.frontend
         proving = [path for path in observed
                    if path.attempt.outcome != AttemptOutcome.INTERCEPTED and not path.attempt.connection.size]
         #: Where full-sized packets are lost, by their source and destination.
@@ -47,6 +46,18 @@ class Watched:
         #: The endpoints that have answered through the frontend.
         self.reached = sorted({path.target for path in self.answered})
         self.by_loss = _by_loss(self.failed or [path for path in proving if path.target not in self.reached], proving)
+        #: The predicted paths, with what the packets say about their problems.
+        self.predicted = with_basis(predicted, self.paths)
+
+    @property
+    def example(self) -> Path | None:
+        """The predicted path of the connection whose steps are shown; None if it has gone another way."""
+        return next((path for path in self.predicted if all(_follows(seen, path) for seen in self.paths[:1])), None)
+
+    @property
+    def has_other_ways(self) -> bool:
+        """Whether a connection was answered on a way that was not predicted."""
+        return any(not any(_follows(seen, path) for path in self.predicted) for seen in self.answered)
 
     @property
     def distinct(self) -> list[ObservedPath]:
@@ -65,9 +76,8 @@ class Watched:
 
     def _is_predicted(self, loss: Loss, path: ObservedPath) -> bool:
         """Return whether the model has a cause at the place of a loss, or has predicted a wrong turn before it."""
-        for node, cause in filter(None, (predicted.problem for predicted in self._predicted)):
-            if cause.code in (NOT_DIAGNOSED, OTHER_PROXY) or (loss.certain_cause and cause.outcome != Status.FAILS):
-                continue
+        shown = (predicted.problem for predicted in self.predicted if predicted.basis is Basis.SHOWN)
+        for node, cause in filter(None, shown):
             if node in loss.nodes or loss.place == Place.UNSEEN:
                 return True
             if cause.code in _WRONG_TURNS and any(step.node == node for step in path.request):
@@ -102,6 +112,13 @@ class Watched:
             yield "Check", f"On {loss.node}, {cause_text(loss)}. {fix_of(loss)}"
         elif not is_predicted:
             yield "Check", f"No rule, route or entry that is known explains this. {fix_of(loss)}"
+
+
+def _follows(seen: ObservedPath, predicted: Path) -> bool:
+    """Return whether the sightings of a request fit a path. A node can have missed it, or not have watched."""
+    targets = {visit.target for visit in predicted.visits} | {seen.attempt.connection.target}
+    return {step.node for step in seen.request} <= {visit.node for visit in predicted.visits} and (
+        not seen.is_tagged or seen.target in targets)
 
 
 def _by_loss(paths: Sequence[ObservedPath], all_paths: Sequence[ObservedPath]) -> dict[Loss, ObservedPath]:

@@ -27,7 +27,8 @@ PODS_NOT_READY = Code("pods-not-ready", NOTE, "a Service selects pods, but none 
 UNKNOWN_TARGET_PORT = Code(
     "unknown-target-port", BROKEN, "`targetPort` is a name that no container of the ready pods has. It is only a note "
     "if they have another port of the Service",
-    "Set targetPort of the Service to the name or number of a container's port")
+    "Set targetPort of the Service to the name or number of a container's port. If the Service is not meant for these "
+    "pods, correct its selector")
 _MAX_NAMES = 6
 #: How often the labels of a namespace are compared with a selector, for all Services together.
 _MAX_COMPARISONS = 200_000
