@@ -16,8 +16,10 @@ OF_MTU = ("IpFragFails", "Ip6FragFails", "IpOutDiscards", "Ip6OutDiscards", *LIN
 
 _QUEUE = ("Check it with `tc -s qdisc`. For a pod, the annotations kubernetes.io/ingress-bandwidth and "
           "egress-bandwidth set such a limit. Its burst must hold a full-sized packet")
-_IPSEC = "Compare `ip xfrm policy` and `ip xfrm state` at both ends. Delete policies that are left over"
+_IPSEC = ("Compare `ip xfrm policy` and `ip xfrm state` at both ends. Add policies that are missing, and delete those "
+          "that are left over")
 _DAMAGE = "Check the sender's checksum offload (ethtool -k), and rules or programs that rewrite packets on the way"
+_DISCARDS = "the kernel's log for a full neighbour table or a lack of memory, and the programs of cgroups"
 
 #: Names, what happens to a packet, and the fix. One drop can raise several counters, so the specific ones are first.
 _GROUPS = (
@@ -27,8 +29,8 @@ _GROUPS = (
     (["XfrmInPolBlock", "XfrmOutPolBlock"], "an IPsec policy blocks it", _IPSEC),
     (["XfrmOutNoStates", "XfrmInNoStates", "XfrmOutStateExpired", "XfrmInStateExpired", "XfrmOutStateInvalid",
       "XfrmInStateInvalid", "XfrmAcquireError"], "IPsec has no valid security association for it", _IPSEC),
-    (["XfrmInTmplMismatch", "XfrmInNoPols", "XfrmInStateMismatch"], "it is not encrypted as the IPsec policies demand",
-     _IPSEC),
+    (["XfrmInTmplMismatch", "XfrmInStateMismatch"], "it is not encrypted as the IPsec policies demand", _IPSEC),
+    (["XfrmInNoPols"], "it arrives encrypted, but IPsec has no policy for it", _IPSEC),
     (["XfrmInStateProtoError", "XfrmInStateSeqError", "XfrmInStateModeError", "XfrmInHdrError", "XfrmInError",
       "XfrmOutStateProtoError", "XfrmOutStateSeqError", "XfrmOutStateModeError", "XfrmOutBundleGenError",
       "XfrmOutPolError", "XfrmOutError", "XfrmFwdHdrError"], "IPsec fails to process it", _IPSEC),
@@ -40,8 +42,11 @@ _GROUPS = (
      "Correct the route to its source, or set rp_filter to 2 (loose) on the interface on which it arrives"),
     (["TcpExtListenOverflows", "TcpExtTCPReqQFullDrop"], "the queue of the listening socket is full",
      "Check why the program does not accept its connections. `ss -lnt` shows the queue"),
-    (["UdpRcvbufErrors", "Udp6RcvbufErrors", "UdpMemErrors", "Udp6MemErrors"], "the buffer of the socket is full",
+    (["UdpRcvbufErrors", "Udp6RcvbufErrors"], "the buffer of the socket is full",
      "Check why the program does not read its socket. `ss -lnum` shows the buffer"),
+    (["UdpMemErrors", "Udp6MemErrors"], "the UDP sockets of the whole machine have used up their memory",
+     "Compare `mem` of UDP in /proc/net/sockstat with the node's net.ipv4.udp_mem. Raise that limit, or find the "
+     "sockets that hold the memory: `ss -uam`, also in other pods"),
     (["UdpNoPorts", "Udp6NoPorts"], "no socket has its UDP port",
      "Check the port of the program or tunnel that should receive it: `ss -lnu`"),
     (["TcpExtTCPMD5NotFound", "TcpExtTCPMD5Failure", "TcpExtTCPMinTTLDrop"],
@@ -61,8 +66,9 @@ _GROUPS = (
      "Check that request and reply both pass this place, and that nothing damages them on the way"),
     (["TcpInErrs", "UdpInErrors", "Udp6InErrors", "TcpExtListenDrops"], "TCP or UDP refuses it",
      "Check socket filters, also those of cgroups, and programs that rewrite packets on the way"),
-    (["IpInDiscards", "Ip6InDiscards", "IpOutDiscards", "Ip6OutDiscards"], "IP discards it",
-     "Check the kernel's log for a full neighbour table or a lack of memory, and the programs of cgroups"),
+    (["IpInDiscards", "IpOutDiscards"], "IP discards it", f"Check {_DISCARDS}"),
+    (["Ip6InDiscards", "Ip6OutDiscards"], "IP discards it",
+     f"Check whether the sysctl disable_ipv6 is set for the link. Otherwise, check {_DISCARDS}"),
 )
 MEANINGS = {name: (text, fix) for names, text, fix in _GROUPS for name in names}
 #: No trace predicts these drops.
