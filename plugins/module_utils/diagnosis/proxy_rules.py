@@ -8,12 +8,16 @@ from __future__ import annotations
 from ..finding import NOTE, Code
 from ..finding import UNKNOWN as UNKNOWN_SEVERITY
 from ..kube_proxy.checks import EXTERNAL_IPS_OFF
+from ..kube_proxy.options import IPTABLES
 from ..kube_proxy.other_proxies import replacing_proxies
+from ..netfilter.model import IPV4
+from ..node_state.parts.listeners import NODE_LISTENERS
 from ..reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from ..trace.evaluate.connection import Exchange
 from ..trace.model.describe import describe_endpoint
 from ..trace.model.ranges import intersect
 from ..trace.model.rules import DNAT, DROP, REJECT
+from ..trace.model.values import LOOPBACK
 from .cause import NOT_DIAGNOSED, Cause, Status
 from .clients import OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, drop_of
@@ -47,6 +51,30 @@ def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
     return Cause(OTHER_PROXY, text.format(proxies[0].name), outcome=Status.UNKNOWN) if proxies else None
 
 
+def _on_loopback(exchange: Exchange, intent: Intent) -> Cause | None:
+    """Return a cause if kube-proxy is not meant to translate a node port on the loopback address of a request."""
+    view, packets = intent.view, exchange.request.branch.packets
+    if not intent.port or not intersect(packets.destination, LOOPBACK[view.family]):
+        return None
+    address = view.rules.address_text(packets.destination[0])
+    if exchange.works and any(listener[:2] == (intent.port.key.protocol, intent.port.node_port)
+                              and listener.accepts(address) for listener in view.state.read(NODE_LISTENERS)):
+        return Cause(REDIRECTED, f"no rule translates the node port on {address}, but a program listens there",
+                     outcome=Status.UNKNOWN, fix="Check that it is kube-proxy: `ss -lntup`")
+    fix = "Connect to the node's own address or to the cluster IP"
+    if view.mode.name != IPTABLES:
+        reason = f"in {view.mode.name} mode"
+    elif view.family != IPV4:
+        reason = "for IPv6"
+    elif not view.options.serves_localhost(IPV4):
+        reason = "with its options localhostNodePorts and nodePortAddresses"
+        fix += ", or change these options"
+    else:
+        return None
+    return Cause(NOT_DELIVERED, f"{reason}, kube-proxy translates no node port on the loopback address {address}",
+                 fix=fix)
+
+
 def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
     """Return a cause if kube-proxy's rules refuse a request, or do not lead it to an endpoint."""
     view, branch, kind = intent.view, exchange.request.branch, intent.frontend_kind
@@ -60,7 +88,9 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
                 step.effect not in (DROP, REJECT) or not view.is_own(step.table, step.chain)):
             return None
         refused = refusal(intent, source)
-        return refused._replace(step=step) if refused else drop._replace(code=NOT_DELIVERED, fix=_CHECK_PROXY)
+        if refused:
+            return refused._replace(step=step)
+        return _on_loopback(exchange, intent) or drop._replace(code=NOT_DELIVERED, fix=_CHECK_PROXY)
     is_local = exchange.request.is_local
     if endpoint_of(view, branch.packets, intent.endpoints or ()):
         return None
@@ -74,8 +104,14 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
     if is_local and kind == CLUSTER_IP and not view.mode.binds_cluster_ips:
         return Cause(REDIRECTED, "the node itself receives requests for the cluster IP", outcome=Status.UNKNOWN,
                      fix="Check the program that listens there, such as node-local DNS")
+    return refusal(intent, source) or _untranslated(exchange, intent)
+
+
+def _untranslated(exchange: Exchange, intent: Intent) -> Cause:
+    kind = intent.frontend_kind
     hint = ". Also check kube-proxy's option nodePortAddresses" if kind == NODE_PORT else ""
-    return refusal(intent, source) or Cause(NOT_DELIVERED, f"no rule translates the {kind}", fix=_CHECK_PROXY + hint)
+    return _on_loopback(exchange, intent) or Cause(NOT_DELIVERED, f"no rule translates the {kind}",
+                                                   fix=_CHECK_PROXY + hint)
 
 
 def unmasqueraded(exchange: Exchange, intent: Intent) -> Cause | None:

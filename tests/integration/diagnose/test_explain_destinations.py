@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pag
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
 from support.builders import endpoint, endpoint_slice, service
 from support.explain import explain, read_state
+from support.pod_programs import ask
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
 
 POD, CLIENT = "10.244.1.20", "192.0.2.254"
@@ -61,6 +62,22 @@ def test_the_address_of_a_node_is_an_external_ip(cluster, address, mode):
     for via in ("", "node1", "node2", "node3"):
         answer, text = _ask(cluster, CLIENT, "default/front", via=via)
         assert answer.word == "yes", text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("mode", "word", "part"), [
+    ("iptables", "yes", "Connections reach 10.244.2.10:8080"),
+    ("nftables", "no", "in nftables mode, kube-proxy translates no node port on the loopback address 127.0.0.1")])
+def test_a_node_port_on_localhost(start_cluster, mode, word, part):
+    cluster = start_cluster(HOST_GW, count=2)
+    cluster.run("node1", "ip link set lo up; sysctl -qw net.ipv4.conf.all.route_localnet=1")
+    _add(cluster, *_to_server2("front", ports=[{"name": "http", "port": 80, "nodePort": 30080}], type="NodePort"),
+         mode=mode)
+    assert cluster.connects("node1", "127.0.0.1", 30080) == (word == "yes")
+    for with_packets in (False, True):
+        answer, text = ask(cluster, "127.0.0.1:30080", "node1", with_packets)
+        assert (answer, part in text, "kube-proxy runs" in text) == (word, True, False), text
+    assert "Real connection: conn" in text, text
 
 
 @pytest.mark.slow

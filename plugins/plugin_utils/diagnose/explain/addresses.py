@@ -76,8 +76,7 @@ def to_address(lookup: Lookup) -> Destination:
     if not port:
         raise lookup.target.error("an address needs the number of a port")
     service_port = service_port_at(lookup.target, cluster)
-    if is_loopback(address):
-        _check_loopback(lookup, cluster, service_port)
+    _check_loopback(lookup, cluster, service_port)
     if service_port and (service := service_named(*service_port.key[:2], lookup.items)):
         return to_service(lookup, service, service_port)
     if node := node_at(address, cluster):
@@ -107,8 +106,10 @@ def to_address(lookup: Lookup) -> Destination:
 
 
 def _check_loopback(lookup: Lookup, cluster: Cluster, service_port: ServicePort | None) -> None:
-    """Raise ``ValueError`` unless a loopback address stands for a node port of the source's own node."""
+    """Raise ``ValueError`` for a loopback address, unless it stands for a node port of the source's own node."""
     source, target = lookup.source, lookup.target
+    if not is_loopback(target.address):
+        return
     if not source.node or not all(node_at(address, cluster) for address in source.addresses):
         raise target.error(f"a connection to {target.address} stays inside {source.title}. For a node port on this "
                            "address, the source must be a node or a pod with hostNetwork")

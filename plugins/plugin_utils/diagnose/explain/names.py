@@ -84,7 +84,7 @@ def _parse_target(option: str, text: str) -> Target:
         if not target.numbered_port:
             raise target.error(f"the port {short_repr(match[3])} is not a number from 1 to 65535, alone or with /tcp, "
                                "/udp or /sctp")
-        if not identifies_host(address):
+        if not identifies_host(address) and not is_loopback(address):
             raise target.error(f"{address} does not identify a host. For a node, give its address in the cluster")
         return target
     return _parse_name(option, text)
@@ -93,6 +93,8 @@ def _parse_target(option: str, text: str) -> Target:
 def _parse_name(option: str, text: str) -> Target:
     name, _colon, port = text.partition(":")
     host = Target(option, port.lower(), host_name=name.lower())
+    if host.numbered_port and host.host_name == "localhost":
+        return Target(option, host.port, address="127.0.0.1")
     if host.numbered_port and _HOST_NAME.fullmatch(host.host_name):
         return host
     parts = name.split("/")

@@ -20,7 +20,7 @@ from ....module_utils.kube_proxy.objects.services import ServicePort
 from ....module_utils.messages import short_repr
 from ....module_utils.netfilter.model import FAMILIES, IPV6
 from .destination import AskedFrontend, Destination, Lookup, read_newest
-from .names import SERVICE_LABEL, canonical, family_at
+from .names import SERVICE_LABEL, canonical, family_at, is_loopback
 from .pods import objects_of, pods_behind
 
 #: The values of the option ``frontend``, in the order in which a source outside the cluster prefers them.
@@ -101,6 +101,9 @@ def _frontends(lookup: Lookup, cluster: Cluster, port: ServicePort) -> Iterator[
         lookup.nodes, key=lambda name: (name != lookup.source.node, name not in ready, name))
     owners = {address: name for name in nodes for address in lookup.nodes[name].addresses
               if family_at(address) == family}
+    asked = lookup.target.address
+    if asked and is_loopback(asked) and family_at(asked) == family and lookup.via in ("", lookup.source.node):
+        owners[asked] = lookup.source.node
     for frontend in frontends_of(port, owners):
         yield AskedFrontend(*frontend, port.key.protocol, owners.get(frontend.address) or next(iter(nodes), ""), port)
 
