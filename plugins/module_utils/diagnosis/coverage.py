@@ -11,7 +11,7 @@ from __future__ import annotations
 LISTENER = "the listener"
 NETWORK_BETWEEN = "the network between the nodes"
 LARGE_PACKETS = "large packets"
-INSIDE_OF_PODS = "the rules and routes inside the pods on {node}"
+INSIDE_OF_PODS = "the rules, routes and neighbour entries inside the pods on {node}"
 #: What a real connection leaves open if its destination is a pod that was not traced.
 SIDECAR = "whether a sidecar has answered instead of the pod's program"
 #: For a source and for a destination outside the cluster.

@@ -12,15 +12,15 @@ from copy import copy
 
 from ..diagnosis.cause import Status
 from ..diagnosis.checks.pod_routes import POD_ROUTE, ROUTING_RULE
-from ..diagnosis.drops import NO_ROUTE
 from ..diagnosis.judge import judge
+from ..diagnosis.pod_network.next_hops import wrong_mac
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import MAIN_TABLE, PAIRS, Route
 from ..netfilter.kernel.rtnetlink import read_network
 from ..node_state.from_capture import CapturedState
 from ..node_state.inside_pods import capture_pod
 from ..node_state.parts.neighbours import FDB, NEIGHBOURS
-from ..node_state.parts.network import NETWORK
+from ..node_state.parts.network import NETWORK, Network
 from ..trace.evaluate.connection import Exchange, connect, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import INVALID, Branch, Packets
@@ -36,7 +36,7 @@ def retrace(packets: Sequence[LostPacket], of_node: Predictor, uids: Mapping[str
     """Return what the place of each loss should do with the connection, with the cause if its state has one."""
     predictors = {"": of_node}
     with suppress(NetfilterError, OSError), ExitStack() as cleanup:
-        for pod in find_pods([lost.first.pod for lost in packets if lost.first.pod], cleanup, uids):
+        for pod in find_pods([lost.last.pod for lost in packets if lost.last.pod], cleanup, uids):
             predictors[pod.address] = Predictor(CapturedState(pod.run(capture_pod)))
     predictions = []
     for lost in packets:
@@ -45,6 +45,8 @@ def retrace(packets: Sequence[LostPacket], of_node: Predictor, uids: Mapping[str
         if predictor := predictors.get(lost.first.pod):
             with suppress(NetfilterError, OSError):
                 prediction = _Retrace(lost, connection, predictor).prediction(uids)
+                if lost.is_misaddressed and (sender := predictors.get(lost.last.pod)):
+                    prediction = prediction._replace(cause=_wrong_entry(lost, sender) or prediction.cause)
         predictions.append(prediction)
     return predictions
 
@@ -56,7 +58,7 @@ class _Retrace:
         self._lost, self._connection, self._predictor = lost, connection, predictor
         self._network = predictor.node.read(NETWORK)
         self._rules = predictor.rules_of(family_in(connection.address))[0]
-        self._link = self._with_addresses(lost.first.link)
+        self._link = _with_addresses(self._network, lost.first.link)
         #: How many packets of the connection have passed this place before the lost one.
         self._passed = int(lost.first.kind != lost.last.kind)
 
@@ -71,8 +73,6 @@ class _Retrace:
 
     def _cause(self, exchanges: Sequence[Exchange]) -> LossCause | None:
         last = self._lost.last
-        if self._lost.is_misaddressed and (entry := self._wrong_entry()):
-            return entry
         if last.outer_source and not last.is_outgoing:
             return self._drop_of_tunnel()
         # No rule of a host has dropped a packet that has left it.
@@ -99,16 +99,6 @@ class _Retrace:
         names.update(name for entry in entries if not entry.via
                      for name in routing.route_to(network_ranges(entry.destination)).interfaces)
         return sorted(names)
-
-    def _with_addresses(self, name: str) -> str:
-        """Return the link on which IP gets the packets of a port; empty if a VLAN above it may get them."""
-        links = self._network.links
-        while name in links and links[name].master in links and links[links[name].master].kind != "vrf":
-            name = links[name].master
-        if name not in links or name == "lo":
-            return ""
-        has_address = any(not address.startswith("fe80:") for address in links[name].addresses)
-        return name if has_address or all(link.lower != name for link in links.values()) else ""
 
     def _with_ports_of_pods(self, exchanges: Sequence[Exchange], uids: Mapping[str, str]) -> RuleSet:
         """Return the rules with only those pods on a bridge that are ends of the connection. Routes name no port."""
@@ -140,24 +130,13 @@ class _Retrace:
         last = self._lost.last
         rules = self._predictor.rules_of(family_in(last.outer_source))[0]
         packets = first_packets(Connection(last.outer_source, last.outer_destination, last.outer_port, UDP), rules,
-                                self._with_addresses(last.link))
+                                _with_addresses(self._network, last.link))
         if not last.outer_port:
             protocol = socket.IPPROTO_IPV6 if ":" in last.source else socket.IPPROTO_IPIP
             packets = packets._replace(protocol=single(protocol))
         # The other end of a tunnel sends no reply to an outer packet.
         cause = _drop([Exchange(exchange.request) for exchange in _trace(rules, packets)], 0)
         return cause._replace(text=f"as packets of the tunnel, {cause.text}") if cause else None
-
-    def _wrong_entry(self) -> LossCause | None:
-        last = self._lost.last
-        for entry in self._predictor.node.read(NEIGHBOURS):
-            if (entry.address, entry.interface) == (last.next_hop, self._with_addresses(last.link)) and entry.mac:
-                return LossCause(
-                    NO_ROUTE.name, f"the {entry.state} neighbour entry for {entry.address} on {entry.interface} has "
-                    f"{entry.mac}, which is not the MAC address of the receiver",
-                    "Delete the entry with `ip neigh del`. If it returns, find the program that adds it, or the "
-                    "second host that has this address")
-        return None
 
     def _wrong_turn(self, exchanges: Sequence[Exchange]) -> LossCause | None:
         """Return the route by which a packet has left, if that is not the way to its destination."""
@@ -188,6 +167,29 @@ class _Retrace:
                          "Check why the CNI or its routing daemon has added no route to these pods. If this route is "
                          "meant for them, check the routes and filters of its next hop",
                          is_certain=route.network.endswith("/0"))
+
+
+def _with_addresses(network: Network, name: str) -> str:
+    """Return the link on which IP gets the packets of a port; empty if a VLAN above it may get them."""
+    links = network.links
+    while name in links and links[name].master in links and links[links[name].master].kind != "vrf":
+        name = links[name].master
+    if name not in links or name == "lo":
+        return ""
+    has_address = any(not address.startswith("fe80:") for address in links[name].addresses)
+    return name if has_address or all(link.lower != name for link in links.values()) else ""
+
+
+def _wrong_entry(lost: LostPacket, sender: Predictor) -> LossCause | None:
+    """Return the neighbour entry by which a node or pod has sent a frame that the next host has not accepted."""
+    last = lost.last
+    link = _with_addresses(sender.node.read(NETWORK), last.link)
+    for entry in sender.node.read(NEIGHBOURS):
+        if (entry.address, entry.interface) == (last.next_hop, link) and entry.mac:
+            cause = wrong_mac(entry)
+            place = f"in the pod {last.pod}, " if last.pod != lost.first.pod else ""
+            return LossCause(cause.code.name, place + cause.text, cause.fix)
+    return None
 
 
 def _trace(rules: RuleSet, packets: Packets) -> list[Exchange]:

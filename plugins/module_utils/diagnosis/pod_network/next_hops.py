@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterable
 
 from ...netfilter.kernel.routes import Neighbour, Route
 from ..cause import Cause, Status
+from ..drops import NO_ROUTE
 from .facts import POD_NETWORK_RISK
 from .network import PodNetwork
 
@@ -35,6 +36,14 @@ def silent_neighbour(entries: Iterable[Neighbour]) -> Cause | None:
                          outcome=Status.UNKNOWN,
                          fix="Check that it is up, and the link, bridge or switch that leads to it")
     return None
+
+
+def wrong_mac(entry: Neighbour) -> Cause:
+    """Return the cause for an entry that is known not to have the MAC address of its next hop."""
+    return Cause(NO_ROUTE, f"the {entry.state} neighbour entry for {entry.address} on {entry.interface} has "
+                 f"{entry.mac}, which is not the MAC address of the receiver",
+                 fix="Correct the entry with `ip neigh replace`, or create the pod again if it belongs to one. If it "
+                 "returns, find what adds it or changes the MAC address, or a second host with this address")
 
 
 def outdated_entry(entries: Iterable[Neighbour], node: str, addresses: Collection[str],

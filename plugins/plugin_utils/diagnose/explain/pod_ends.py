@@ -18,10 +18,11 @@ from ....module_utils.diagnosis.coverage import INSIDE_OF_PODS
 from ....module_utils.diagnosis.drops import NO_ROUTE
 from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from ....module_utils.diagnosis.judge import judge
-from ....module_utils.diagnosis.pod_network.next_hops import silent_neighbour
+from ....module_utils.diagnosis.pod_network.next_hops import silent_neighbour, wrong_mac
 from ....module_utils.diagnosis.view import NodeView
 from ....module_utils.messages import first_names
 from ....module_utils.netfilter.errors import NetfilterError
+from ....module_utils.netfilter.kernel.routes import Link, Neighbour
 from ....module_utils.node_state.inside_pods import INSIDE_PODS, InsidePod
 from ....module_utils.node_state.parts.listeners import NODE_LISTENERS, POD_SOCKETS
 from ....module_utils.node_state.parts.neighbours import NEIGHBOURS
@@ -39,6 +40,8 @@ from .question import Question
 _OWN_UPLINKS = ("", "macvlan", "ipvlan", "vlan", "bond")
 #: A rule that also takes the connections to this port is that of a proxy for all ports.
 _UNUSED_PORT = 4
+#: The states of neighbour entries that the kernel never tests.
+_CONFIGURED = ("permanent", "noarp")
 _NEW_POD = "Delete the pod, so that it gets a new sandbox and address"
 
 
@@ -68,7 +71,7 @@ def step_in_pod(question: Question, view: NodeView, address: str, request: Packe
     if not inside and contains(view.rules.local, address_number(address)):
         return PodStep()
     if inside and not (pod and pod.runtime_class):
-        step = PodStep(unchecked=[f"the rules and routes in {title}"])
+        step = PodStep(unchecked=[f"the rules and routes in {title}, and its neighbour entries"])
         with suppress(NetfilterError):
             tracer = _PodTracer(question, view, address, inside, title)
             if tracer.is_plain and (is_source or only(request.source) is not None):
@@ -119,6 +122,10 @@ class _PodTracer:
         self._links = inside.state.read(NETWORK).links
         #: The link that has the pod's address; empty if none has.
         self._link = next((name for name, own in inside.state.link_addresses().items() if address in own), "")
+        own = self._links.get(self._link)
+        #: The other end of that link, if the node has it.
+        self._port = next((name for name, link in view.network.links.items()
+                           if own and (link.ifindex, link.peer_index) == (own.peer_index, own.ifindex)), "")
         #: False if a virtual machine or a program on a link can take the packets.
         self.is_plain = not unread and not any(link.kind == "bridge" or link.others for link in self._links.values())
 
@@ -144,7 +151,7 @@ class _PodTracer:
         if self._is_intercepted(exchanges) and not self._has_listener(request.destination_port[0]):
             return self._behind_proxy(request)
         replies = [exchange.later[0] for exchange in exchanges if exchange.works and exchange.later]
-        return step._replace(causes=list(filter(None, map(self._doubtful_next_hop, replies[-1:]))))
+        return self._to_next_hop(replies[-1], step) if replies else step
 
     def _trace(self, packets: Packets, from_pod: bool = False) -> list[Exchange]:
         packets = packets._replace(out_interface=ANY)
@@ -168,8 +175,7 @@ class _PodTracer:
     def _departure(self, end: End, step: PodStep) -> PodStep:
         route, source = end.branch.route, self._rules.address_text(end.branch.packets.source[0])
         if route is None or not self._link or self._link in route.interfaces:
-            return step._replace(source=source,
-                                 causes=list(filter(None, [self._doubtful_next_hop(end), self._other_dns()])))
+            return self._to_next_hop(end, step._replace(source=source, causes=list(filter(None, [self._other_dns()]))))
         link = route.interfaces[0]
         text = f"{self._title} sends from {source} by {describe_route(route)}, not through its first interface"
         cause = Cause(POD_ROUTE, text, outcome=Status.UNKNOWN,
@@ -178,31 +184,66 @@ class _PodTracer:
             cause = Cause(UNCERTAIN, text, outcome=Status.WORKS)
         return PodStep([cause], bypasses_node=True)
 
-    def _doubtful_next_hop(self, end: End) -> Cause | None:
-        """Return a cause unless something is known to answer the pod's ARP request for its next hop."""
+    def _to_next_hop(self, end: End, step: PodStep) -> PodStep:
+        """Add whether the pod's frames reach their next hop. What nothing shows or refutes is not checked."""
         route, destination = end.branch.route, only(end.branch.packets.destination)
-        if route is None or destination is None or self._link not in route.interfaces:
-            return None
-        hop = route.gateway or self._rules.address_text(destination)
-        entries = [entry for entry in self._inside.state.read(NEIGHBOURS) if entry.address == hop]
-        if silent := silent_neighbour(entries):
-            return silent._replace(text=f"in {self._title}, {silent.text}")
-        if any(entry.mac for entry in entries) or self._is_on_node(hop):
-            return None
-        return Cause(POD_ROUTE, f"in {self._title}, {describe_route(route)} needs {hop} on that link, and the node "
-                     "does not have this address", outcome=Status.UNKNOWN,
-                     fix="Check the gateway and the prefix length that the CNI gives to pods")
+        evidence: Cause | bool = False
+        if route is not None and destination is not None and self._link in route.interfaces:
+            evidence = self._reaches(route.gateway or self._rules.address_text(destination), describe_route(route))
+        elif end.is_local:
+            evidence = True
+        if isinstance(evidence, Cause):
+            return step._replace(causes=[evidence._replace(text=f"in {self._title}, {evidence.text}"), *step.causes])
+        return step if evidence else step._replace(unchecked=[*step.unchecked, INSIDE_OF_PODS])
 
-    def _is_on_node(self, address: str) -> bool:
-        """Return whether the node or another of its pods answers for an address, or may do so."""
-        view, peer = self._view, self._links[self._link].peer_index
-        links = view.network.links
-        ports = [link for link in links.values() if link.ifindex == peer]
-        if not ports or view.network.hiding_cni or address.startswith(("169.254.", "fe80:")):
+    def _reaches(self, hop: str, route: str) -> Cause | bool:
+        """Return True if the pod has or gets the MAC address of a next hop, and False if that is not known."""
+        if not self._inside.state.has(NEIGHBOURS):
+            return False
+        entries = [entry for entry in self._inside.state.read(NEIGHBOURS)
+                   if (entry.address, entry.interface) == (hop, self._link)]
+        if silent := silent_neighbour(entries):
+            return silent
+        entry = next((entry for entry in entries if entry.mac), None)
+        if entry and entry.state not in _CONFIGURED:
+            # The kernel corrects an entry that it has learned.
             return True
-        attached = links.get(ports[0].master, ports[0])
-        return bool(attached.proxy_arp or address in view.state.read(POD_SOCKETS)) or contains(
-            view.rules.local, address_number(address))
+        if not self._port or self._view.network.hiding_cni:
+            return False
+        return self._has_right_mac(entry) if entry else self._is_answered(hop, route)
+
+    def _is_answered(self, hop: str, route: str) -> Cause | bool:
+        """Return whether the node or another of its pods answers the pod's ARP request."""
+        if self._attached.proxy_arp or hop in self._view.state.read(POD_SOCKETS) or self._is_of_node(hop):
+            return True
+        if hop.startswith(("169.254.", "fe80:")):
+            return False
+        return Cause(POD_ROUTE, f"{route} needs {hop} on that link, and the node does not have this address",
+                     outcome=Status.UNKNOWN, fix="Check the gateway and the prefix length that the CNI gives to pods")
+
+    def _has_right_mac(self, entry: Neighbour) -> Cause | bool:
+        """Compare a configured entry with the links of the node that take the pod's frames."""
+        links = self._view.network.links
+        port, attached = links[self._port], self._attached
+        names = {self._port, port.master} - {""}
+        receivers = [link for name, link in links.items() if names & {name, link.lower, link.master}]
+        if any(link.mac == entry.mac for link in receivers):
+            return True
+        # A bridge also leads to other hosts, and a program can take any frame.
+        is_for_node = not port.master or (attached.kind == "bridge" and self._is_of_node(entry.address))
+        if not (is_for_node and port.mac) or port.others or attached.others:
+            return False
+        # A bridge that calls netfilter takes a frame with any MAC address, if a rule translates its destination.
+        return wrong_mac(entry)._replace(outcome=Status.UNKNOWN if port.master else Status.FAILS)
+
+    @property
+    def _attached(self) -> Link:
+        """The link on which the node gets the pod's packets: the other end of its link, or the bridge of that."""
+        links = self._view.network.links
+        return links.get(links[self._port].master, links[self._port])
+
+    def _is_of_node(self, address: str) -> bool:
+        return contains(self._view.rules.local, address_number(address))
 
     def _other_dns(self) -> Cause | None:
         frontend, servers = self._question.frontend, self._inside.dns_servers
