@@ -14,6 +14,9 @@ from ..text_enum import TextEnum
 #: ``DNS`` is UDP with a query. ``ECHO`` is ICMP, and has no port.
 TCP, UDP, DNS, ECHO = "tcp", "udp", "dns", "echo"
 
+#: How often a name is looked up. A DNS with several pods or upstream servers can fail only at times.
+LOOKUPS = 20
+
 #: Kinds of packets that a watcher sees.
 REQUEST, REPLY, RESET, ICMP_ERROR = "request", "reply", "reset", "ICMP"
 #: Where a link leads. ``INTO_VPN``: the packet goes on in a form that no watcher recognises.
@@ -152,6 +155,8 @@ class Trial(NamedTuple):
     #: The connections go to a cluster IP, and only one is tried: from a pod, or from the node itself.
     is_for_service: bool = False
     from_node: bool = False
+    #: The address of a pod that is not used as a source.
+    other_than: str = ""
 
 
 class TrialResult(NamedTuple):
@@ -162,14 +167,17 @@ class TrialResult(NamedTuple):
     sizes: Sizes | None = None
     #: Why nothing could be tried.
     problem: str = ""
+    #: Each connection of a pod that was lost, also if a later one has arrived.
+    failed: Sequence[Prediction] = ()
 
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> TrialResult:
         """Convert the result as JSON has it."""
-        attempts, predictions, sizes, problem = values
+        attempts, predictions, sizes, problem, failed = values
         return cls([Attempt(Connection(*connection), AttemptOutcome(outcome), *rest)
                     for connection, outcome, *rest in attempts],
-                   _predictions(predictions), sizes and Sizes(SizeOutcome(sizes[0]), *sizes[1:]), problem)
+                   _predictions(predictions), sizes and Sizes(SizeOutcome(sizes[0]), *sizes[1:]), problem,
+                   _predictions(failed))
 
 
 class Sighting(NamedTuple):
@@ -323,6 +331,8 @@ class Resolution(NamedTuple):
     #: The other addresses that the name has without the search domain, and whether that domain has any name.
     hidden: Sequence[str] = ()
     is_wildcard: bool = False
+    #: For each of the ``LOOKUPS`` that has got no address: the name that has failed, and its ``error``.
+    failures: Sequence[Sequence[str]] = ()
 
 
 class ProbeRequest(NamedTuple):

@@ -37,6 +37,8 @@ class Source(NamedTuple):
     has_own_rules: bool = False
     #: A process of the pod; empty if none is known.
     pid: str = ""
+    #: See ``PodNamespace``.
+    is_abandoned: bool = False
 
     def run(self, action: Callable[[], _Result]) -> _Result:
         """Return what an action returns in the namespace. Raises ``OSError``."""
@@ -68,10 +70,11 @@ def find_pods(networks: Sequence[str], cleanup: ExitStack, uids: Mapping[str, st
     descriptors = {namespace.descriptor for namespace in namespaces.values()}
     with_rules = set(filter(_may_have_rules, descriptors))
     # A connection from an abandoned sandbox says nothing about the Pod that should have its address.
-    sources = [Source(address, namespace.descriptor, namespace.descriptor in with_rules, namespace.pid)
+    sources = [Source(address, namespace.descriptor, namespace.descriptor in with_rules, namespace.pid,
+                      namespace.is_abandoned)
                for address, namespace in namespaces.items() if not (namespace.is_abandoned and address in uids)]
     # Other nodes begin with the lowest address. Their echo requests would change the segment size of the same pair.
-    return sorted(sources, key=lambda source: (source.has_own_rules, namespaces[source.address].is_abandoned,
+    return sorted(sources, key=lambda source: (source.has_own_rules, source.is_abandoned,
                                                -address_number(source.address)))
 
 

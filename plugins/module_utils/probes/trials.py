@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
 from itertools import islice
+from typing import Optional
 
 from ..node_state.from_kernel import KernelState
 from .model import (
@@ -50,6 +51,8 @@ _SPREAD = (0.15, 0.35)
 #: After one second, TCP would send a tagged request again, and perhaps to another endpoint.
 _TCP_SECONDS = 0.9
 NO_POD = "the node has no pod to connect from"
+#: Opens the connection of a prediction. Returns None if the pod was deleted meanwhile.
+_Send = Callable[[Source, Prediction], Optional[Attempt]]
 
 
 def run_request(request: ProbeRequest) -> ProbeResponse:
@@ -82,7 +85,7 @@ def _run_trials(request: ProbeRequest, predictor: Predictor) -> ProbeResponse:
                           if connection.protocol != ECHO})
         alive = threads.map(partial(_is_alive, request.seconds), targets)
         return ProbeResponse(
-            list(threads.map(partial(_run_predicted, pods, predictor, request.seconds), request.trials)),
+            list(threads.map(partial(_run_chosen, pods, predictor, request.seconds), request.trials)),
             [_with_rules_of(pods, connection.address, predictor.predict(connection))
              for connection in request.incoming],
             [target.target for target, is_alive in zip(targets, alive) if not is_alive])
@@ -99,13 +102,16 @@ def _run_tagged(request: ProbeRequest) -> list[TrialResult]:
         return [result.result() for result in results]
 
 
-def _run_to_service(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:
+def _run_to_service(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial,
+                    send: _Send) -> TrialResult:
     """Try one connection to a cluster IP: from the node, or from a pod that no policy of this node keeps from it."""
     if trial.from_node:
         return _run_given({"": Source("")}, seconds, trial)
     for source, connection in islice(_pairs(pods, trial.connections), _MOST_ALTERNATIVES):
-        if source.is_used_for(connection) and predictor.predict(connection, True).outcome != Expectation.DENIED:
-            return TrialResult(list(filter(None, [_attempt_from(source, connection, seconds)])))
+        if source.is_used_for(connection):
+            prediction = _with_rules_of(pods, source.address, predictor.predict(connection, True))
+            if prediction.outcome != Expectation.DENIED:
+                return TrialResult(list(filter(None, [send(source, prediction)])))
     return TrialResult((), problem=NO_POD)
 
 
@@ -141,13 +147,27 @@ def _send(connection: Connection, seconds: float, in_pod: bool, tag: int) -> Att
     return attempt(connection, seconds, in_pod, tag, binds=not in_pod)._replace(time=start)
 
 
-def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:
+def _run_chosen(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:
+    """Run a trial whose sources this node chooses."""
+    failed = []
+
+    def send(source: Source, prediction: Prediction) -> Attempt | None:
+        tried = _attempt_from(source, prediction.connection, seconds)
+        if tried and tried.outcome in LOST and not source.is_abandoned:
+            failed.append(prediction)
+        return tried
+
+    run = _run_to_service if trial.is_for_service else _run_predicted
+    sources = [pod for pod in pods if pod.address != trial.other_than]
+    return run(sources, predictor, seconds, trial, send)._replace(failed=failed)
+
+
+def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial,
+                   send: _Send) -> TrialResult:
     """Try the connections that this node lets pass. If none arrives, also return some that were not tried."""
-    if trial.is_for_service:
-        return _run_to_service(pods, predictor, seconds, trial)
     attempts: list[Attempt] = []
     predictions: list[Prediction] = []
-    untried: list[tuple[Source, Connection]] = []
+    untried: list[tuple[Source, Prediction]] = []
     behind_proxies = set()
     without_echo: TrialResult | None = None
     for source, connection in islice(_pairs(pods, trial.connections), _MOST_TRACED):
@@ -157,8 +177,8 @@ def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float,
         predictions.append(prediction)
         if prediction.outcome not in (Expectation.PASSES, Expectation.OPEN):
             if prediction.outcome not in (Expectation.DENIED, Expectation.DIVERTED):
-                untried.append((source, connection))
-        elif len(attempts) < MOST_ATTEMPTS and (tried := _attempt_from(source, connection, seconds)):
+                untried.append((source, prediction))
+        elif len(attempts) < MOST_ATTEMPTS and (tried := send(source, prediction)):
             attempts.append(tried)
             if tried.outcome in ARRIVED:
                 sizes = _sizes(source, tried, seconds) if trial.with_sizes else None
@@ -174,7 +194,7 @@ def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float,
     if without_echo:
         return without_echo
     # What a firewall is expected to stop is tried once, to have a measurement beside the prediction.
-    if untried and not attempts and (tried := _attempt_from(*untried[0], seconds)):
+    if untried and not attempts and (tried := send(*untried[0])):
         attempts.append(tried)
     return TrialResult(attempts, predictions, problem="" if predictions else NO_POD)
 

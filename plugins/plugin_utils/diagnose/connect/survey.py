@@ -10,6 +10,8 @@ A failed connection is not always an outage: a policy may deny it, or the pod ma
 3. The source node tries the pairs that both nodes allow.
 4. If these fail too, the target node repeats its check.
 5. Further rounds follow a sample of the failures.
+
+A connection that fails beside one that works goes through the same steps: see ``retries.py``.
 """
 
 from __future__ import annotations
@@ -21,13 +23,14 @@ from ....module_utils.cluster.workloads import Pod
 from ....module_utils.diagnosis.summary import Fact, Summary
 from ....module_utils.kube_proxy.objects.cluster import read_cluster
 from ....module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ....module_utils.probes.model import LOST, Connection, ProbeRequest, ProbeResponse, Trial
+from ....module_utils.probes.model import ARRIVED, LOST, Connection, ProbeRequest, ProbeResponse, Trial
 from ....module_utils.probes.trials import NO_POD
 from ..across.unverified_paths import UnverifiedPathsByNode
 from .addresses import OwnAddresses, enabled_pools
 from .evidence import Checked, Evidence
 from .judge import judge_connection
 from .measurement import LOSSES, MEASURED, NOT_MEASURED, TO_SERVICE, Measurement, PlacedLoss, Result
+from .retries import Retry
 from .sample import Failure, Sample
 from .targets import Route, choose_routes, service_routes
 
@@ -57,11 +60,15 @@ class Survey:
                              for route in service_routes(cluster, own, self._networks.keys())
                              for from_node in (False, True)]
         self._nodes = cluster.nodes
+        #: By node and address. If Pods were read, a source without a title is starting, ending or left over.
+        self._pods = {(pod.node, address): "" if pod.is_terminating else pod.title
+                      for pod in pods for address in pod.addresses}
+        self._retries: list[Retry] = []
         self._sample: Sample | None = None
         self._seconds, self._round = seconds, -1
-        self._trials: dict[str, list[tuple[Evidence, Trial]]] = {}
+        self._trials: dict[str, list[tuple[Evidence | Retry, Trial]]] = {}
         self._incoming: dict[str, dict[Connection, None]] = {}
-        self._asking: list[Evidence] = []
+        self._asking: list[Evidence | Retry] = []
 
     def next_requests(self) -> dict[str, ProbeRequest]:
         """Return the requests of the next round by node; none if all is done."""
@@ -87,9 +94,30 @@ class Survey:
         for evidence in self._evidence:
             if connection := evidence.failed_connection:
                 yield Failure(evidence.route, connection)
+        # One connection stands for all those of a pod that is the only one to fail.
+        lasting: dict[tuple[str, str, str], Retry] = {}
+        for retry in self._retries:
+            if retry.keeps_failing:
+                source, target = retry.connection.source, "" if retry.works_for_others else retry.connection.target
+                lasting.setdefault((retry.route.node, source, target), retry)
+        yield from (Failure(retry.route, retry.connection, retry) for retry in lasting.values())
         for evidence, _trial in self._to_services:
-            yield from (Failure(evidence.route, attempt.connection) for attempt in evidence.attempts
-                        if attempt.outcome in LOST)
+            for attempt in evidence.attempts:
+                keys = {(evidence.route.node, attempt.connection.source, target)
+                        for target in ("", attempt.connection.target)}
+                if attempt.outcome in LOST and keys.isdisjoint(lasting):
+                    yield Failure(evidence.route, attempt.connection)
+
+    def _single_failures(self) -> Iterator[Retry]:
+        """Yield the lost connections of the first round that no second trial of their route repeats."""
+        working = [evidence for evidence in self._evidence
+                   if any(attempt.outcome in ARRIVED for attempt in evidence.attempts)]
+        for evidence in (*working, *(evidence for evidence, _trial in self._to_services)):
+            failed = {leaving.connection: leaving for trial in evidence.trials for leaving in trial.failed}
+            for connection, leaving in failed.items():
+                title = self._pods.get((evidence.route.node, connection.source)) if self._pods else connection.source
+                if title:
+                    yield Retry(evidence.route, leaving, f"the pod {title}")
 
     def _takes_part(self, node: str) -> bool:
         return node in self._networks and node not in self._problems
@@ -101,10 +129,16 @@ class Survey:
         for evidence, trial in self._to_services:
             if self._round == 0 and self._takes_part(evidence.route.node):
                 self._trials.setdefault(evidence.route.node, []).append((evidence, trial))
+        for retry in self._retries:
+            if self._takes_part(retry.route.node) and (trials := retry.next_trials()):
+                self._trials.setdefault(retry.route.node, []).extend((retry, trial) for trial in trials)
 
     def _plan_checks(self) -> None:
+        if self._round == 1:
+            self._retries = list(self._single_failures())
         # All nodes can have questions about the DNS, so these come last.
-        for evidence in sorted(self._evidence, key=lambda evidence: not evidence.route.peer):
+        asking: list[Evidence | Retry] = [*self._evidence, *self._retries]
+        for evidence in sorted(asking, key=lambda evidence: not evidence.route.peer):
             questions = evidence.questions()
             if questions:
                 self._asking.append(evidence)
@@ -148,17 +182,19 @@ class Survey:
         return summaries
 
     def _further_results(self) -> Iterator[tuple[Route, str, Measurement | PlacedLoss]]:
-        results = {}
+        results, of_pods = {}, {}
         for failure, placed in self._sample.results() if self._sample else ():
-            results[failure.route.node, failure.connection] = placed.result if placed else Result.WORKS
+            result = results[failure.route.node, failure.connection] = placed.result if placed else Result.WORKS
+            if failure.retry and failure.retry.works_for_others:
+                of_pods[failure.route.node, failure.connection.source] = result
             if placed:
                 yield failure.route, LOSSES, placed
         for evidence, _trial in self._to_services:
             for attempt in evidence.attempts:
                 measured = judge_connection(attempt)
                 if measured.result is Result.PROBABLY_FAILS:
-                    result = results.get((evidence.route.node, attempt.connection), Result.UNCLEAR)
-                    measured = measured._replace(result=result)
+                    of_pod = of_pods.get((evidence.route.node, attempt.connection.source), Result.UNCLEAR)
+                    measured = measured._replace(result=results.get((evidence.route.node, attempt.connection), of_pod))
                 yield evidence.route, TO_SERVICE, measured
 
 
