@@ -9,7 +9,8 @@ import os
 import socket
 import struct
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from functools import partial
 from ipaddress import ip_address
@@ -17,16 +18,19 @@ from ipaddress import ip_address
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.pod_namespaces import program_of
 from ..node_state.resolver_files import ResolverSettings, has_own_resolver, listed_addresses, read_resolver
-from .model import Connection, NameQuery, Resolution
+from .model import LOOKUPS, Connection, NameQuery, Resolution
 from .packets import dns_question, open_socket
 from .pods import find_sources, not_found
 
 _A, _AAAA, _TRUNCATED, _HEADER = 1, 28, 0x02, 12
 _REPLIES = {0: "no address", 2: "SERVFAIL", 3: "NXDOMAIN", 5: "REFUSED"}
+_INVALID = "invalid name"
 #: After these replies, the next server is not asked.
 _FINAL = (0, 3)
 #: Seconds for one reply, and for all queries.
 _REPLY_SECONDS, _SECONDS = 2.5, 30
+#: The errors that are about the name, and not about the server.
+NOT_FOUND = (*(_REPLIES[code] for code in _FINAL), _INVALID)
 _KUBELET_NDOTS = 5
 
 
@@ -46,18 +50,34 @@ def resolve(query: NameQuery, uids: Mapping[str, str]) -> Resolution:
         if is_assumed:
             settings = ResolverSettings(query.cluster_servers, [*query.cluster_domains, *settings.search],
                                         _KUBELET_NDOTS)
-        return source.run(partial(_search, query.name, settings))._replace(
+        return source.run(partial(_resolve, query.name, settings))._replace(
             servers=settings.servers, search=settings.search, is_assumed=is_assumed)
 
 
-def _search(name: str, settings: ResolverSettings) -> Resolution:
-    look_up, plain = partial(_look_up, list(settings.servers), time.monotonic() + _SECONDS), name.rstrip(".")
+def _resolve(name: str, settings: ResolverSettings) -> Resolution:
+    plain, deadline = name.rstrip("."), time.monotonic() + _SECONDS
     candidates = [f"{plain}.{domain}" for domain in settings.search if name == plain]
     candidates.insert(0 if plain.count(".") >= settings.ndots else len(candidates), plain)
+    # The threads inherit the namespace.
+    with ThreadPoolExecutor(LOOKUPS) as threads:
+        results = list(threads.map(lambda _number: _search(candidates, settings.servers, deadline), range(LOOKUPS)))
+    result = next((result for result in results if result.addresses), results[0])._replace(
+        failures=[(failed.full_name, failed.error) for failed in results if not failed.addresses])
+    return _with_hidden(result, plain, partial(_look_up, list(settings.servers) * 2, deadline))
+
+
+def _search(candidates: Sequence[str], servers: Sequence[str], deadline: float) -> Resolution:
+    """Look a name up once. Without an address, the failure of a server says more than that a name does not exist."""
+    results, order = [], list(servers)
     for candidate in candidates:
-        result = look_up(candidate)
-        if result.addresses or not result.error:
-            break
+        results.append(_look_up(order, deadline, candidate))
+        if results[-1].addresses or not results[-1].error:
+            return results[-1]
+    return next((result for result in results if result.error not in NOT_FOUND), results[-1])
+
+
+def _with_hidden(result: Resolution, plain: str, look_up: Callable[[str], Resolution]) -> Resolution:
+    """Add the addresses that the name has without its search domain."""
     if not result.addresses or result.full_name == plain or "." not in plain:
         return result
     hidden = look_up(plain).addresses
@@ -68,11 +88,11 @@ def _search(name: str, settings: ResolverSettings) -> Resolution:
 
 
 def _look_up(servers: list[str], deadline: float, name: str) -> Resolution:
-    """Ask each server up to twice. One that replies is asked first for the next name."""
+    """Ask one server after the other. One that replies is asked first for the next name."""
     if len(name) > 253 or not name.isascii() or not all(0 < len(label) < 64 for label in name.split(".")):
-        return Resolution((), name, error="invalid name")
+        return Resolution((), name, error=_INVALID)
     error = ""
-    for server in servers * 2:
+    for server in list(servers):
         if time.monotonic() > deadline:
             break
         with suppress(OSError, IndexError, ValueError, struct.error):

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.res
 from support.explain import read_state
 from support.playbooks import run_playbook, write_inventory
 from support.pod_programs import add_pod, run_program
+from support.pod_programs import ask as ask_about_address
 from support.probes import run_request
 from support.waiting import wait_until
 
@@ -80,6 +81,29 @@ def test_a_query_without_a_reply_is_followed(cluster):
     cluster.run("node2", "iptables -I FORWARD -p udp --dport 53 -j DROP")
     word, text = ask(cluster, "web2:80")
     assert word == "no" and all(part in text for part in ("to resolve web2", "--dport 53 -j DROP", "dns-silent")), text
+
+
+def add_failing_server(cluster, every):
+    """Let the pod ask a server that answers one of ``every`` queries with SERVFAIL."""
+    program = "numbers = iter(range(1, 100_000))" + SERVER.replace(
+        "0x80 if address", f"0x82 if query[end + 2] != 28 and next(numbers) % {every} == 0 else 0x80 if address")
+    cluster.start("server1", sys.executable, "-Sc", program)
+    wait_until(lambda: ":53 " in cluster.hosts["server1"].exec("ss", "-lun"), "the DNS listens")
+    (cluster.etc / "resolv.conf").write_text("nameserver 10.244.1.10\n")
+
+
+@pytest.mark.parametrize(("every", "word"), [(7, "partly"), (1, "no")])
+def test_lookups_that_get_servfail_are_no_yes(cluster, every, word):
+    add_failing_server(cluster, every)
+    answer, text = ask(cluster, "api.example.com:8080")
+    assert answer == word and "of 20 lookups of api.example.com at 10.244.1.10 fail: SERVFAIL" in text, text
+    assert "upstream server" in text and "wrong-name" not in text, text
+
+
+def test_queries_that_get_servfail_at_times_do_not_agree(cluster):
+    add_failing_server(cluster, 7)
+    word, text = ask_about_address(cluster, "10.244.1.10:53/udp", "default/cart")
+    assert (word, "SERVFAIL" in text, "That agrees" in text) == ("partly", True, False), text
 
 
 def test_a_pipe_in_the_container_does_not_block(cluster):

@@ -10,12 +10,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ....module_utils.commands.connection_probe import protocol_for
-from ....module_utils.diagnosis.frontends import POD
+from ....module_utils.diagnosis.frontends import NODE_PORT, POD
 from ....module_utils.diagnosis.intent import usable_endpoints
 from ....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ....module_utils.probes.model import (
     ARRIVED,
+    DNS,
     ECHO,
+    LOOKUPS,
     LOST,
     TCP,
     UDP,
@@ -32,6 +34,7 @@ from ....module_utils.probes.model import (
 from ..connect.addresses import OwnAddresses, enabled_pools, is_forbidden
 from ..connect.pursuit import COPIES, Pursuit
 from ..connect.targets import SENSITIVE_PORTS
+from .names import is_loopback
 from .paths import Path
 from .question import Question
 
@@ -151,6 +154,8 @@ class Probes:
         copies = COPIES if self._has_failed else _FEW_COPIES
         # With so many, the chance to miss one of the endpoints is below 1 %.
         count = min(math.ceil(choices * (math.log(choices) + 5)), _MOST_TO_FRONTEND) if choices > 1 else copies
+        if self.frontend.connection.protocol == DNS:
+            count = max(count, LOOKUPS - 1)
         if any(attempt.connection.port in SENSITIVE_PORTS for attempt in (self.frontend, *self.attempts.values())):
             count = copies = _FEW_COPIES
         failed = [attempt.connection for attempt in self.attempts.values()
@@ -200,7 +205,9 @@ def _refusal(question: Question, own: OwnAddresses, usable: list[Endpoint]) -> s
     frontend = question.frontend
     if question.destination.problem:
         return "the destination has no address"
-    for address in (frontend.address, *(endpoint.ip for endpoint in usable)):
+    # A node port on a loopback address leads to the endpoints, like any other.
+    is_local_port = frontend.kind == NODE_PORT and is_loopback(frontend.address)
+    for address in (*([] if is_local_port else [frontend.address]), *(endpoint.ip for endpoint in usable)):
         if is_forbidden(address):
             return f"{address} is a link-local, loopback, multicast or metadata address"
     if frontend.kind == POD and not own.is_own(frontend.address) and any(endpoint.slice_name for endpoint in usable):

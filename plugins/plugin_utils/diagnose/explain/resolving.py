@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -12,7 +13,8 @@ from ....module_utils.diagnosis.cause import Cause, Status
 from ....module_utils.diagnosis.pod_network.evidence import open_cause
 from ....module_utils.finding import BROKEN, Code
 from ....module_utils.messages import first_names
-from ....module_utils.probes.model import NameQuery, ProbeRequest, ProbeResponse, Resolution
+from ....module_utils.probes.model import LOOKUPS, NameQuery, ProbeRequest, ProbeResponse, Resolution
+from ....module_utils.probes.resolver import NOT_FOUND
 from ..connect.findings import DNS_SILENT
 from .addresses import read_addresses
 from .follow import Follower
@@ -48,7 +50,19 @@ class NameLookup:
         if problem := self._problem(resolution):
             return self._ended(problem, notes)
         question = self._about(self._usable(resolution.addresses)[0], self._names.target.port, look_up, notes)
-        return Follower(_with_title(question, f"{self._name}, which is {question.destination.title}"))
+        follower = Follower(_with_title(question, f"{self._name}, which is {question.destination.title}"))
+        if resolution.failures:
+            follower.remarks[self._failed_lookups(resolution).finding([self._name])] = {self.node}
+        return follower
+
+    def _failed_lookups(self, resolution: Resolution) -> Cause:
+        """Return how the servers have failed, each time or at times."""
+        counts = Counter(f"{error or 'no reply'} for {name}" for name, error in resolution.failures)
+        replies = first_names([text for text, _count in counts.most_common()])
+        return Cause(DNS_SILENT, f"{len(resolution.failures)} of {LOOKUPS} lookups of {self._name} at "
+                     f"{', '.join(resolution.servers)} fail: {replies}",
+                     fix="Check the log of each pod or host behind that address, and each upstream server to which "
+                     "they forward. To test the path, ask about that address with the port 53/udp")
 
     def _usable(self, addresses: Sequence[str]) -> list[str]:
         return [address for address in addresses
@@ -80,6 +94,8 @@ class NameLookup:
 
     def _problem(self, resolution: Resolution) -> Cause | None:
         addresses = first_names(resolution.addresses)
+        if resolution.error not in ("", *NOT_FOUND):
+            return self._failed_lookups(resolution)
         if resolution.error:
             return Cause(WRONG_NAME, f"{self._name} has no address. The reply for {resolution.full_name} is: "
                          f"{resolution.error}. The search domains are: {', '.join(resolution.search) or 'none'}")
