@@ -13,7 +13,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.fin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
 from support.pod_programs import ask, run_program
 from support.probes import survey
-from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
+from support.seen import everywhere
+from support.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 
 pytestmark = pytest.mark.slow
 NEW_MAC = "ip link set caliclient1 address 02:00:00:00:77:01"
@@ -66,6 +67,16 @@ def test_connections_that_keep_failing_from_one_pod_fail_the_audit(start_cluster
     cluster.run(host, script)
     [(severity, node, text)] = alarms(cluster)
     assert (severity, node) == (BROKEN, "node1") and part in text and "the pod 10.244.1.20 on node1 to" in text, text
+
+
+@pytest.mark.parametrize(("host", "script", "is_broken"), [
+    ("node1", NEW_MAC, True), ("client1", "ip neigh del 169.254.1.1 dev eth0; ip route replace default dev eth0", True),
+    ("node1", "tc qdisc add dev caliclient1 root pfifo limit 0", False)])
+def test_with_unknown_policies_only_a_loss_before_the_node_is_an_outage(start_cluster, host, script, is_broken):
+    cluster = start_cluster(CALICO, count=2)
+    everywhere(cluster, CILIUM_LINKS)
+    cluster.run(host, script)
+    assert [alarm[:2] for alarm in alarms(cluster)] == ([(BROKEN, "node1")] if is_broken else [])
 
 
 def test_a_failure_outside_the_sample_fails_the_audit_too(start_cluster, monkeypatch):

@@ -36,12 +36,12 @@ class Retry:
         return self.leaving.connection
 
     def _ends(self) -> list[tuple[str, Connection]]:
-        """Return the pods that have answered their nodes in each check, and that no policy keeps the source from."""
+        """Return the pods that have answered their nodes in each check, and that no known policy protects."""
         servers = [(self.route.peer, self.connection)] if self.route.peer else self.route.servers
         ends = [(node, server._replace(source=self.leaving.seen_source)) for node, server in servers]
         return [(node, server) for node, server in ends if all(
             (node, server.target) not in check.dead and (node, server) in check.predictions
-            and check.predictions[node, server].outcome in _DECIDED for check in self.checks)]
+            and check.predictions[node, server].outcome in (*_DECIDED, Expectation.OPEN) for check in self.checks)]
 
     def questions(self) -> list[tuple[str, Connection]]:
         """Return the connections that nodes have to check after a trial."""
@@ -62,7 +62,7 @@ class Retry:
 
     @property
     def keeps_failing(self) -> bool:
-        """Whether it has failed twice, and neither a policy nor the end of a pod explains that."""
+        """Whether it has failed twice, and neither a known policy nor the end of a pod explains that."""
         return self._has_failed_again and len(self.checks) == 2 and bool(self._ends())
 
     @property
@@ -72,7 +72,7 @@ class Retry:
 
     @property
     def is_certain(self) -> bool:
-        """Whether the failure is an outage. A rule that stops all pods alike can be intended."""
+        """Whether the failure is an outage, wherever it is. A rule that stops all pods alike can be intended."""
         outcomes = {self.leaving.outcome, self.trials[0].failed[0].outcome,
                     *(check.predictions[end].outcome for check in self.checks for end in self._ends())}
         return outcomes <= set(_DECIDED if self.works_for_others else [Expectation.PASSES])

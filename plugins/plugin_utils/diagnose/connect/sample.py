@@ -56,7 +56,9 @@ class Sample:
         counts: Counter[str] = Counter()
         ranks = []
         for failure in failures:
-            ranks.append((bool(failure.connection.size), not failure.route.peer, counts[failure.route.node]))
+            may_be_intended = bool(failure.retry and not failure.retry.is_certain and failure.route.peer)
+            ranks.append((may_be_intended, bool(failure.connection.size), not failure.route.peer,
+                          counts[failure.route.node]))
             counts[failure.route.node] += 1
         self._failures = [failure for _rank, failure in sorted(zip(ranks, failures))]
         followed, ends = self._failures[:_MOST_FOLLOWED], {}
@@ -103,13 +105,25 @@ class Sample:
 
 
 def _outage(retry: Retry | None, paths: Sequence[ObservedPath]) -> list[ObservedPath]:
-    """Return the paths that confirm a repeated failure, wherever they end; none if it has stopped or has an excuse."""
-    unexcused = retry.unexcused(paths) if retry and retry.is_certain else []
+    """Return the paths that confirm a repeated failure; none if it has stopped or has an excuse."""
+    if retry is None:
+        return []
+    unexcused = [path for path in retry.unexcused(paths) if retry.is_certain or _precedes_policies(path)]
     if len(unexcused) < 2 or any(path.attempt.outcome not in LOST for path in paths):
         return []
     # A policy can have come into force since the last check.
     predictions = [path.loss.prediction for path in unexcused if path.loss and path.loss.prediction]
     return [] if any(prediction.outcome == Expectation.DENIED for prediction in predictions) else unexcused
+
+
+def _precedes_policies(path: ObservedPath) -> bool:
+    """Return whether a pod cannot hand a request to its node. No policy does that, also none that is unknown."""
+    loss = path.loss
+    if loss is None or any(not step.seen.pod for step in path.request):
+        return False
+    if path.request:
+        return loss.is_misaddressed
+    return bool(loss.pod and loss.prediction and loss.prediction.outcome == Expectation.PASSES)
 
 
 def _unplaced(failure: Failure) -> PlacedLoss:
