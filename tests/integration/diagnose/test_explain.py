@@ -117,7 +117,9 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
 @pytest.mark.sampled(every=18)
 def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
     hosts[node].exec("sh", "-ec", command)
-    _check(_explain(hosts, "web2"), f"Cause:    {node}: ", "Fix: ", *expected)
+    # What another proxy does is not known, so it is no cause.
+    labels = [f"Missing:  {node}: "] if "(other-proxy)" in expected else [f"Cause:    {node}: ", "Fix: "]
+    _check(_explain(hosts, "web2"), *labels, *expected)
 
 
 @pytest.mark.slow

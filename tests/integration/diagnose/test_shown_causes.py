@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pag
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.progress import Progress
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from support.builders import endpoint, endpoint_slice, service
 from support.explain import follow, read_state
 from support.pod_programs import ask
 from support.probes import explain_with_packets, run_pursuit, run_request
@@ -86,6 +87,17 @@ def test_a_rule_that_the_packets_have_passed_is_no_cause(cluster):
     assert "Real connections have passed this place" in render_answer(question, answer)
 
 
+def test_the_cause_for_one_endpoint_does_not_explain_another(cluster):
+    cluster.items += [service("both", clusterIP="None"), endpoint_slice(
+        *(endpoint(f"10.244.2.{last}", node="node2", ready=True) for last in (10, 20)), name="both",
+        service_name="both")]
+    cluster.servers.listen(cluster.hosts["client2"], "10.244.2.20", [8080])
+    cluster.run("node2", "iptables -I FORWARD -d 10.244.2.20 -j DROP; ip neigh replace 10.244.2.10 dev cni0 "
+                         "lladdr 02:00:00:00:00:77")
+    text = ask(cluster, "default/both:8080")[1]
+    assert "-d 10.244.2.20/32 -j DROP" in text and "entry for 10.244.2.10 on cni0 has 02:00:00:00:00:77" in text, text
+
+
 def test_a_policy_is_blamed_only_if_its_object_denies(cluster):
     cluster.run("node2", POLICY_RULES)
     cluster.items += [pod("cart", "10.244.1.20"), pod("server", "10.244.2.10", node="node2")]
@@ -128,3 +140,7 @@ def test_the_prediction_begins_where_a_client_was_seen(cluster):
     answer = answer_of(follow(progress.follower.question, lambda name: read_state(cluster.nodes[name])), probes)
     text = "\n".join(format_answer(answer, 1000))
     assert "pass node[1-2]." in text and "Rule:     node1: " in text and "whose packets arrive at" not in text, text
+    assert "the network between the nodes" not in answer.unchecked
+    cluster.run("node1", "iptables -I FORWARD -d 10.244.2.10 -j DROP")
+    answer = answer_of(follow(progress.follower.question, lambda name: read_state(cluster.nodes[name])), probes)
+    assert answer.word == "unknown" and not labelled(answer, "Cause"), answer.details

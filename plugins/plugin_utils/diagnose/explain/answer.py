@@ -209,7 +209,8 @@ def _objection(proof: Proof) -> tuple[Word, str] | None:
 
 
 def _contradicts_no(question: Question, paths: Sequence[Path], proof: Proof) -> bool:
-    reaches_endpoint = bool(question.source.node and question.endpoints.keys() & proof.watched.reached)
+    counts = question.source.node or any(path.basis is Basis.REFUTED for path in paths)
+    reaches_endpoint = bool(counts and question.endpoints.keys() & proof.watched.reached)
     return reaches_endpoint and not proof.has_failed and not any(map(outlasts_handshake, paths))
 
 

@@ -14,32 +14,38 @@ from ....module_utils.diagnosis.checks.host_ports import OLD_HOST_PORT
 from ....module_utils.diagnosis.checks.listeners import NOT_LISTENING
 from ....module_utils.diagnosis.checks.load_balancers import NOT_ANNOUNCED
 from ....module_utils.diagnosis.checks.pod_links import HAIRPIN_OFF
+from ....module_utils.diagnosis.checks.pod_routes import POD_ROUTE, ROUTING_RULE
 from ....module_utils.diagnosis.masquerading import MASQUERADE_MISSING, POD_OUTSIDE_POOLS
+from ....module_utils.diagnosis.pod_network.facts import POD_NETWORK_RISK
 from ....module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ....module_utils.finding import ERROR
-from ....module_utils.trace.model.rules import DROP, REJECT
+from ....module_utils.reconcile.drift import NOT_DELIVERED
+from ....module_utils.trace.model.rules import DROP, REJECT, SNAT
 from ..across.mtu import MTU_TOO_LARGE
-from ..connect.observed import Loss, ObservedPath, Place
+from ..connect.observed import ObservedPath, Place
 from .paths import Basis, Path, Problem
 
 _ON_NODE = (Place.IN_NODE, Place.IN_POD)
-#: The risks that are faults by themselves, with the places at which they lose packets. Other risks, such as pods that
-#: are not masqueraded, are also found in healthy clusters, so a loss nearby does not confirm them.
+#: The risks that healthy nodes do not have, with the places on their node at which they lose packets. Others, such as
+#: pods that are not masqueraded, are common, so a loss nearby does not confirm them.
 _CONFIRMING_PLACES = {
-    ADDRESS_CONFLICT: _ON_NODE, OLD_HOST_PORT: _ON_NODE, HAIRPIN_OFF: (Place.IN_NODE,), NOT_LISTENING: (Place.IN_POD,),
-    NOT_ANNOUNCED: (Place.UNSEEN,), MASQUERADE_MISSING: (Place.BEYOND,), POD_OUTSIDE_POOLS: (Place.BEYOND,)}
+    **dict.fromkeys((ADDRESS_CONFLICT, OLD_HOST_PORT, POD_NETWORK_RISK, POD_ROUTE, NOT_DELIVERED), _ON_NODE),
+    HAIRPIN_OFF: (Place.IN_NODE,), NOT_LISTENING: (Place.IN_POD,), NOT_ANNOUNCED: (Place.UNSEEN,),
+    MASQUERADE_MISSING: (Place.BEYOND,), POD_OUTSIDE_POOLS: (Place.BEYOND,)}
+#: These are confirmed by a packet for a pod that leaves their node for another host than the pod's node.
+_OF_ROUTES = (POD_ROUTE, ROUTING_RULE, POD_NETWORK_RISK)
 
 
 def with_basis(paths: Sequence[Path], observed: Sequence[ObservedPath]) -> list[Path]:
     """Return the paths, each with the basis of its problem. ``observed``: the real connections to the frontend."""
     all_fail = all(path.status == Status.FAILS for path in paths)
-    judged = []
-    for path in paths:
-        if path.problem:
-            tests = [test for test in observed if len(paths) == 1 or not test.request or test.target == path.target]
-            path = path._replace(basis=_basis(path, path.problem, all_fail, tests))
-        judged.append(path)
-    return judged
+    return [_judged(path, all_fail, [test for test in observed if len(paths) == 1 or _may_take(test, path)])
+            for path in paths]
+
+
+def _may_take(test: ObservedPath, path: Path) -> bool:
+    """Return whether a connection has the target of a path, or was lost before it was seen with any endpoint."""
+    return test.target == path.target or (bool(test.loss) and test.target == test.attempt.connection.target)
 
 
 def outlasts_handshake(path: Path) -> bool:
@@ -57,34 +63,54 @@ def lacks_input(cause: Cause) -> bool:
     return cause.code in (NOT_DIAGNOSED, OTHER_PROXY) or cause.code.severity == ERROR
 
 
-def _basis(path: Path, problem: Problem, all_fail: bool, tests: Sequence[ObservedPath]) -> Basis:
+def _judged(path: Path, all_fail: bool, tests: Sequence[ObservedPath]) -> Path:
+    problem = path.problem
+    if problem is None:
+        return path
     cause = problem.cause
     if lacks_input(cause):
-        return Basis.MISSING
-    if cause.outcome != Status.FAILS:
-        return Basis.SHOWN if any(_confirms(test.loss, problem) for test in tests if test.loss) else Basis.RISK
-    if path.assumptions and not all_fail and (_is_drop(problem) or cause.code == UNCERTAIN):
-        # Nobody should open a firewall for a rule that may not match.
-        return Basis.RISK
-    if tests and not outlasts_handshake(path) and all(_has_passed(test, problem) for test in tests):
-        return Basis.REFUTED
-    return Basis.SHOWN
+        return path._replace(basis=Basis.MISSING)
+    is_conditional = bool(path.assumptions) and not all_fail and (_is_drop(problem) or cause.code == UNCERTAIN)
+    if cause.outcome != Status.FAILS or is_conditional:
+        return _as_risk(path, problem, tests)
+    is_refuted = tests and not outlasts_handshake(path) and all(_has_passed(test, problem) for test in tests)
+    return path._replace(basis=Basis.REFUTED if is_refuted else Basis.SHOWN)
+
+
+def _as_risk(path: Path, problem: Problem, tests: Sequence[ObservedPath]) -> Path:
+    if not any(_confirms(test, problem) for test in tests):
+        return path._replace(basis=Basis.RISK)
+    if _is_drop(problem):
+        # Nobody should open a firewall for a rule whose condition is not known.
+        problem = Problem(problem.node, problem.cause._replace(fix="Check what the named rule does"))
+    return path._replace(problem=problem, basis=Basis.SHOWN)
 
 
 def _is_drop(problem: Problem) -> bool:
     return bool(problem.cause.step and problem.cause.step.effect in (DROP, REJECT))
 
 
-def _confirms(loss: Loss, problem: Problem) -> bool:
-    is_there = loss.place == Place.UNSEEN or loss.node == problem.node
-    return is_there and loss.place in _CONFIRMING_PLACES.get(problem.cause.code, ()) and not loss.certain_cause
+def _confirms(test: ObservedPath, problem: Problem) -> bool:
+    """Return whether a connection was lost where and how a risk would lose it, without another cause."""
+    loss, (node, cause) = test.loss, problem
+    if loss is None or loss.certain_cause:
+        return False
+    if cause.step and cause.step.effect == SNAT and cause.in_reply:
+        # The reply to the new source was seen, and has not come back to the node.
+        return loss.in_reply and all(step.node != node for step in test.reply)
+    if loss.node != node and loss.place != Place.UNSEEN:
+        return False
+    if _is_drop(problem):
+        return loss.place in _ON_NODE and loss.in_reply == cause.in_reply
+    return loss.place in _CONFIRMING_PLACES.get(cause.code, ()) or (loss.is_stray and cause.code in _OF_ROUTES)
 
 
 def _has_passed(test: ObservedPath, problem: Problem) -> bool:
     """Return whether a real connection has got past the place at which the model stops it."""
     if test.loss is None:
-        # Nothing shows that a reply has reached a client outside.
-        return bool(test.node and test.reply and test.target != test.attempt.connection.target)
+        # A reply for a client outside has passed the rules and routes of the nodes, but can still be lost.
+        is_on_node = _is_drop(problem) or problem.cause.setting
+        return bool((test.node or is_on_node) and test.reply and test.target != test.attempt.connection.target)
     # Other causes, such as a wrong route, lose a packet after it has left their node.
     if not _is_drop(problem) or (problem.node in test.loss.nodes and test.loss.place != Place.BEYOND):
         return False

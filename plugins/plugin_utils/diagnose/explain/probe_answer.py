@@ -125,7 +125,8 @@ class Proof:
     def proved(self) -> set[str]:
         """The subjects of ``coverage.py`` that need no longer be named as not checked."""
         if not self._question.source.node and self.watched.answered:
-            return {coverage.ANNOUNCEMENT}
+            is_complete = self._paths.keys() <= set(self.watched.reached)
+            return {coverage.ANNOUNCEMENT, coverage.NETWORK_BETWEEN} if is_complete else {coverage.ANNOUNCEMENT}
         if self._result is not Result.WORKS:
             return set()
         targets = {target for target, paths in self._paths.items()

@@ -31,7 +31,7 @@ class Watched:
     """The observed paths beside the predicted ones."""
 
     def __init__(self, question: Question, predicted: Sequence[Path], observed: Sequence[ObservedPath]) -> None:
-        frontend = question.frontend
+        self._endpoints, frontend = set(question.endpoints), question.frontend
         proving = [path for path in observed
                    if path.attempt.outcome != AttemptOutcome.INTERCEPTED and not path.attempt.connection.size]
         #: Where full-sized packets are lost, by their source and destination.
@@ -75,8 +75,12 @@ class Watched:
         return bool(self.by_loss) and all(loss.certain_cause for loss in self.by_loss)
 
     def _is_predicted(self, loss: Loss, path: ObservedPath) -> bool:
-        """Return whether the model has a cause at the place of a loss, or has predicted a wrong turn before it."""
-        shown = (predicted.problem for predicted in self.predicted if predicted.basis is Basis.SHOWN)
+        """Return whether the model has a cause at the place of a loss, or has predicted a wrong turn before it.
+
+        The cause of a path to another endpoint does not count.
+        """
+        shown = (predicted.problem for predicted in self.predicted if predicted.basis is Basis.SHOWN
+                 and len(self._endpoints & {predicted.target, path.target}) < 2)
         for node, cause in filter(None, shown):
             if node in loss.nodes or loss.place == Place.UNSEEN:
                 return True
