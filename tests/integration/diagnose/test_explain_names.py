@@ -37,6 +37,15 @@ while True:
     server.sendto(query[:2] + bytes([0x85, 0x80 if address else 0x83, 0, 1, 0, bool(answer), 0, 0, 0, 0])
                   + query[12:end + 5] + answer, client)
 """
+FORWARDER = """
+import socket
+server, upstream = socket.socket(type=socket.SOCK_DGRAM), socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("", 53))
+while True:
+    query, client = server.recvfrom(512)
+    upstream.sendto(query, ("10.244.2.10", 53))
+    server.sendto(upstream.recv(512), client)
+"""
 RESOLV = "nameserver 10.244.2.10\noptions ndots:5\nsearch default.svc.cluster.local svc.cluster.local"
 
 
@@ -104,6 +113,13 @@ def test_queries_that_get_servfail_at_times_do_not_agree(cluster):
     add_failing_server(cluster, 7)
     word, text = ask_about_address(cluster, "10.244.1.10:53/udp", "default/cart")
     assert (word, "SERVFAIL" in text, "That agrees" in text) == ("partly", True, False), text
+
+
+def test_what_a_dns_forwards_is_no_part_of_the_path(cluster):
+    cluster.start("server1", sys.executable, "-Sc", FORWARDER)
+    wait_until(lambda: ":53 " in cluster.hosts["server1"].exec("ss", "-lun"), "the DNS listens")
+    word, text = ask_about_address(cluster, "10.244.1.10:53/udp", "default/cart")
+    assert (word, "10.244.1.10:53 > 10.244.1.20" in text, "10.244.2.10" in text) == ("yes", True, False), text
 
 
 def test_a_pipe_in_the_container_does_not_block(cluster):

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import zip_longest
 
 from ....module_utils.probes.model import (
+    REQUEST,
     Attempt,
     Connection,
     LossCause,
@@ -20,6 +21,7 @@ from ....module_utils.probes.model import (
     Prediction,
     ProbeRequest,
     ProbeResponse,
+    Sighting,
     WatchOrder,
     WatchReport,
 )
@@ -130,7 +132,7 @@ class Pursuit:
             self._add_causes(answered)
 
     def _observe(self, reports: Mapping[str, WatchReport]) -> None:
-        observation = Observation(reports, lambda address: self._owners.get(address, ""))
+        observation = Observation(_without_forwarded(reports), lambda address: self._owners.get(address, ""))
         self.pods = {pod for report in reports.values() for pod in report.pods}
         if self.client_seconds:
             [(_node, connection)] = self._connections
@@ -176,6 +178,25 @@ class Pursuit:
         times = [path.last_step.seen.time if path.last_step else path.attempt.time for path in paths]
         sent, report = [path.attempt.time for path in self.paths if path.node == loss.node], self._reports[loss.node]
         return closed_queue(report, loss.pod, next_links) or counted_cause(report, loss.pod, times, sent)
+
+
+def _without_forwarded(reports: Mapping[str, WatchReport]) -> dict[str, WatchReport]:
+    """Leave out what a server has sent on with the same tag, as a DNS does to its upstream servers."""
+    in_pods = [seen for report in reports.values() for seen in report.sightings if seen.pod and seen.kind == REQUEST]
+    first: dict[tuple[int, str], Sighting] = {}
+    for seen in in_pods:
+        first.setdefault((seen.tag, seen.pod), seen)
+    clients = {key for key, seen in first.items() if seen.tag and seen.destination == seen.pod != seen.source}
+    servers = {(seen.tag, seen.destination) for seen in in_pods
+               if (seen.tag, seen.source) in clients and seen.source == seen.pod}
+    return {node: report._replace(sightings=[seen for seen in report.sightings
+                                             if not _has_end(seen, clients, servers)])
+            for node, report in reports.items()}
+
+
+def _has_end(seen: Sighting, clients: set[tuple[int, str]], servers: set[tuple[int, str]]) -> bool:
+    client, server = (seen.source, seen.destination) if seen.kind == REQUEST else (seen.destination, seen.source)
+    return (seen.tag, client) in clients or (seen.tag, server) in servers
 
 
 def _without_late(paths: Mapping[int, ObservedPath], reports: Mapping[str, WatchReport]) -> list[ObservedPath]:

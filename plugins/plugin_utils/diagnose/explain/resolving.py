@@ -50,6 +50,7 @@ class NameLookup:
         if problem := self._problem(resolution):
             return self._ended(problem, notes)
         question = self._about(self._usable(resolution.addresses)[0], self._names.target.port, look_up, notes)
+        question = question._replace(destination=question.destination._replace(is_tested=bool(resolution.failures)))
         follower = Follower(_with_title(question, f"{self._name}, which is {question.destination.title}"))
         if resolution.failures:
             follower.remarks[self._failed_lookups(resolution).finding([self._name])] = {self.node}
