@@ -126,8 +126,10 @@ def test_a_state_without_an_outage_raises_no_alarm(state, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("state", [state for state in STATES if not truth_of(state)["cause"].startswith("No outage")])
 def test_the_cause_is_named(state, tmp_path):
+    # Without packets, a fault whose effect is open is only a risk.
+    labels = ("Cause", "Warning", "Fix", "Check") if state in OPEN else ("Cause", "Warning", "Fix")
     lines = [f"{label} {text}" for probe, answer, _text in _explain_probes(state, tmp_path / "saves")
-             if not probe["answered"] for label, text in answer.details if label in ("Cause", "Warning", "Fix")]
+             if not probe["answered"] for label, text in answer.details if label in labels]
     run, _findings = _verify(tmp_path)
     texts = ["\n".join(lines), " ".join(run.stdout.rpartition("PLAY RECAP")[2].split())]
     assert any(all(re.search(pattern, text) for pattern in CAUSES[state]) for text in texts), "\n\n".join(texts)

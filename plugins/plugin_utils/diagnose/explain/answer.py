@@ -89,7 +89,7 @@ def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
     proof = Proof(question, traced, probes) if probes else None
     paths = traced = proof.watched.predicted if proof else with_basis(traced, ())
     if probes and proof and predicted is not Word.YES and _overrules(proof, traced):
-        traced, risks = [path._replace(basis=Basis.REFUTED) for path in traced], {}
+        traced, risks = [path._replace(basis=Basis.REFUTED) if path.problem else path for path in traced], {}
         paths = [path._replace(problem=None, endpoint=path.endpoint or _some(proof.watched.reached)) for path in traced]
         proof = Proof(question, paths, probes)
     notes = _notes(follower, {**remarks, **risks}, traced)

@@ -22,7 +22,7 @@ from ....module_utils.finding import ERROR
 from ....module_utils.reconcile.drift import NOT_DELIVERED
 from ....module_utils.trace.model.rules import DROP, REJECT, SNAT
 from ..across.mtu import MTU_TOO_LARGE
-from ..connect.observed import ObservedPath, Place
+from ..connect.observed import Loss, ObservedPath, Place
 from .paths import Basis, Path, Problem
 
 _ON_NODE = (Place.IN_NODE, Place.IN_POD)
@@ -32,7 +32,7 @@ _CONFIRMING_PLACES = {
     **dict.fromkeys((ADDRESS_CONFLICT, OLD_HOST_PORT, POD_NETWORK_RISK, POD_ROUTE, NOT_DELIVERED), _ON_NODE),
     HAIRPIN_OFF: (Place.IN_NODE,), NOT_LISTENING: (Place.IN_POD,), NOT_ANNOUNCED: (Place.UNSEEN,),
     MASQUERADE_MISSING: (Place.BEYOND,), POD_OUTSIDE_POOLS: (Place.BEYOND,)}
-#: These are confirmed by a packet for a pod that leaves their node for another host than the pod's node.
+#: These are confirmed by a packet that was seen to leave their node for a host that cannot deliver it.
 _OF_ROUTES = (POD_ROUTE, ROUTING_RULE, POD_NETWORK_RISK)
 
 
@@ -78,7 +78,7 @@ def _judged(path: Path, all_fail: bool, tests: Sequence[ObservedPath]) -> Path:
 
 
 def _as_risk(path: Path, problem: Problem, tests: Sequence[ObservedPath]) -> Path:
-    if not any(_confirms(test, problem) for test in tests):
+    if not any(_confirms(test, problem, bool(path.endpoint)) for test in tests):
         return path._replace(basis=Basis.RISK)
     if _is_drop(problem):
         # Nobody should open a firewall for a rule whose condition is not known.
@@ -90,7 +90,7 @@ def _is_drop(problem: Problem) -> bool:
     return bool(problem.cause.step and problem.cause.step.effect in (DROP, REJECT))
 
 
-def _confirms(test: ObservedPath, problem: Problem) -> bool:
+def _confirms(test: ObservedPath, problem: Problem, has_endpoint: bool) -> bool:
     """Return whether a connection was lost where and how a risk would lose it, without another cause."""
     loss, (node, cause) = test.loss, problem
     if loss is None or loss.certain_cause:
@@ -102,7 +102,14 @@ def _confirms(test: ObservedPath, problem: Problem) -> bool:
         return False
     if _is_drop(problem):
         return loss.place in _ON_NODE and loss.in_reply == cause.in_reply
-    return loss.place in _CONFIRMING_PLACES.get(cause.code, ()) or (loss.is_stray and cause.code in _OF_ROUTES)
+    if cause.code in _OF_ROUTES and _is_stray(loss, has_endpoint):
+        return True
+    return loss.place in _CONFIRMING_PLACES.get(cause.code, ())
+
+
+def _is_stray(loss: Loss, has_endpoint: bool) -> bool:
+    # A request for a Service that leaves its pod past the node is never translated.
+    return loss.is_stray or (loss.place == Place.BEYOND and bool(loss.pod) and not has_endpoint)
 
 
 def _has_passed(test: ObservedPath, problem: Problem) -> bool:

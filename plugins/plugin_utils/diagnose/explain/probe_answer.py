@@ -15,7 +15,7 @@ from ....module_utils.probes.model import LOST, TCP, AttemptOutcome
 from ..connect.findings import MEASURED_MTU
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, refutes_mtu
 from ..connect.measurement import Result
-from .paths import Path
+from .paths import Basis, Path
 from .probes import Probes
 from .question import Question
 from .watched import Watched
@@ -97,6 +97,10 @@ class Proof:
     def server_failures(self) -> int:
         """How many queries to the frontend have got the reply SERVFAIL."""
         return self.outcomes.count(AttemptOutcome.SERVER_FAILURE)
+
+    @property
+    def _has_refuted(self) -> bool:
+        return any(path.basis is Basis.REFUTED for path in self.watched.predicted)
 
     @property
     def _is_other_way(self) -> bool:
@@ -218,7 +222,7 @@ class Proof:
             return "The path works, but the server fails."
         if not self.has_failed and (self.loses_large_packets or self.doubt):
             return "A handshake has only small packets."
-        if not expected and self.refutes_doubts:
+        if not expected and self.refutes_doubts and self._has_refuted:
             return "The packets overrule the prediction."
         if expected is None or (self.failing and not self.has_failed):
             return "Other connections can end differently."
@@ -235,7 +239,8 @@ class Proof:
             return ""
         if self._is_other_way:
             return "No endpoint answers at its own address. A policy can allow only the way through the Service."
-        text = f"Endpoints that answer at their own address: {len(self.working)} of {len(self._tried)}."
+        answering = sum(endpoint.forward.result in (Result.WORKS, Result.ERRORS) for endpoint in self._tried)
+        text = f"Endpoints that answer at their own address: {answering} of {len(self._tried)}."
         if self._failed:
             text += f" Failed: {first_names([endpoint.name for endpoint in self._failed], _MAX_NAMED)}."
         if untried := len(self._paths) - len(self._tried):
