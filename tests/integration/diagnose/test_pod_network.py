@@ -132,7 +132,9 @@ def test_a_node_that_reaches_no_peer_is_the_only_broken_one(start_cluster, cni, 
     cluster.run("node2", script)
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     seen = Seen(cluster)
-    assert seen.check("node2", code, pattern).subject
+    finding = seen.check("node2", code, pattern)
+    assert finding.subject
+    assert ("MACAddressPolicy" in finding.fix) == (code == "tunnel-mismatch")
     assert seen.explain("10.244.2.20", "default/web1").word == "no"
     assert [bool(seen.predictions.of(source, "node3")) for source in ("node1", "node2")] == [False, True]
 

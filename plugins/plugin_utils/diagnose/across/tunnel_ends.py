@@ -29,6 +29,9 @@ from ....module_utils.netfilter.model import FAMILIES
 from ..all_codes import audit_codes
 from .check import AcrossCheck, Summaries
 
+_PUBLISH_MAC = ("Restart the CNI's pod on this node, so that it publishes the address. Then find what has changed it, "
+                "such as systemd's MACAddressPolicy")
+
 
 def read_ends(summaries: Summaries, family: str) -> dict[str, TunnelEnds]:
     """Return the ends of tunnels by node."""
@@ -88,7 +91,7 @@ def _mac_mismatch(sender: str, entry: Entry, tunnels: Sequence[Tunnel]) -> tuple
         return None
     if own.is_published is False:
         return peer, Cause(TUNNEL_MISMATCH, f"the tunnel {own.name} of {peer} has the MAC address {own.mac}, but other "
-                                            f"nodes send to {sent.mac}")
+                                            f"nodes send to {sent.mac}", fix=_PUBLISH_MAC)
     return sender, Cause(TUNNEL_ENTRY, f"{_sends(sender, entry)} the MAC address {sent.mac}, but {peer} has {own.mac}")
 
 
