@@ -1206,9 +1206,22 @@ releases:
   0.5.0:
     changes:
       breaking_changes:
+        - Change windows (preview) - a file that a ``kustomization.yaml`` lists as
+          a patch is an error. Preview the output of ``kustomize build``.
+        - Change windows (preview) - a manifest that loses connections with only one
+          of kubectl, Helm 3 and server-side apply is now a loss, such as one with
+          ``null`` as a value of the selector. If the API server rejects it only with
+          some of them, that is a warning and no longer an error.
+        - Change windows (preview) - a new ``loadBalancerClass`` for an existing load
+          balancer is an error, as in the API server.
         - Change windows - A confirmation that takes effect but cannot be recorded
           completely succeeds with a warning, where it failed before. So does the
           rollback of a confirmed run. Free space on the disk before the next run.
+        - Change windows - A preview now evaluates workloads and ``Endpoints`` objects,
+          so a change of them can be a refused loss. A workload in the same namespace
+          no longer excuses a new Service that does not select its pods. With the
+          API as the source, a changed workload needs the verb ``list`` for ``pods``;
+          without it, the result is unknown.
         - Change windows - A strict window refuses each loss that its plan did not
           show, also one in which connections are no longer translated or masqueraded.
           It no longer refuses dropped or rejected connections that could not work
@@ -1238,11 +1251,20 @@ releases:
           in ``nodenet_probe_tasks`` has changed. Give ``plan`` the same values. You
           can still give more protection to ``apply`` alone. Plans of earlier releases
           pin none of these variables.
+        - Change windows - ``nodenet_refuse=unknown`` also fails a preview with a
+          change that is not evaluated.
         - 'Change windows - ``plan`` and ``apply`` refuse null for ``node_prerequisites``,
           ``node_persistence``, ``node_state`` and ``node_state_dir``, as the role
           ``node`` does. ``node_remember: null`` now follows ``node_persistence``.'
+        - Change windows - a preview fails on an IPPool of ``crd.projectcalico.org/v1``
+          whose ``cidr`` or ``blockSize`` changes, and on a pool with both ``ipipMode``
+          and ``vxlanMode``, because the API server rejects these.
         - Change windows - a probe whose ``validate_certs`` is no boolean fails before
           any write. Null means true.
+        - Diagnosis - with ``nodenet_connect``, ``verify`` repeats each connection
+          of a pod that fails, and tries it from other pods. If it keeps failing and
+          no network policy denies it, the node is ``broken`` (``path-fails``). That
+          was a note, or no finding.
         - Input - a kubeconfig fails if ``insecure-skip-tls-verify`` or ``provideClusterInfo``
           is no boolean, such as ``"false"``, ``"true"``, ``y`` or ``1``. Write ``true``
           or ``false`` without quotes. ``n`` now means false. It also fails if ``certificate-authority``,
@@ -1296,6 +1318,10 @@ releases:
           [ipv4]``. Set ``families: [ipv4, ipv6]`` to get the IPv6 chains anyway.
           Those that an earlier release wrote stay. Remove them with ``state: absent``
           and ``families: [ipv6]``.'
+        - Modules - like Felix, ``service_loop_block`` ignores a whole BGPConfiguration
+          if one of its ranges has host bits. It then removes all blocks, with a warning.
+          Write each range with the first address of its network. The option ``cidrs``
+          still drops host bits.
         - 'Modules - the first run of ``calico_host_ips`` replaces sets of revision
           6 with a swap, so it reports a change, and until then an audit warns. Run
           it before you start Felix again. It leaves the sets of a running Felix.
@@ -1313,6 +1339,13 @@ releases:
           []`` now mean no addresses. For the old result, remove the variable or set
           it to null.'
       bugfixes:
+        - 'Change windows (plan) - a preview with ``nodenet_access: none`` no longer
+          warns that it uses the connection of the inventory.'
+        - Change windows (preview) - where kubectl, Helm 3 and server-side apply differ,
+          the worst result is shown, and each loss names its tool. The names of managers
+          and a stale annotation of kubectl no longer hide a loss.
+        - Change windows (preview) - without a record of the last apply, a kept TCP
+          port is also named if the manifest has its number with UDP.
         - Change windows - A guard expires after its timeout, also if the node's clock
           is set meanwhile.
         - Change windows - A rollback no longer deletes or revives the jumps of other
@@ -1337,6 +1370,34 @@ releases:
           of ``nodenet_strict`` for all hosts before it changes the first one.
         - Change windows - ``apply`` evaluates the variables of all hosts before it
           changes the first one.
+        - Change windows - a preview no longer refuses the deletion of a pool in which
+          no Pod has an address.
+        - Change windows - an interface filter for masquerading is a loss only if
+          a route to other hosts has an interface that it does not match. If the routes
+          were not read, its effect is ``unknown``.
+        - Change windows - in a preview, a new FelixConfiguration is the youngest
+          one, and gets ``nftablesMode=Auto``.
+        - Diagnosis (explain) - a missing route no longer gets the advice to allow
+          a port. If a pod lacks the target port, the fix also names the selector
+          of the Service.
+        - Diagnosis (explain) - a name is looked up 20 times, and a DNS server gets
+          20 queries. If only some fail, the answer is "Not always".
+        - Diagnosis (explain) - a permanent neighbour entry of a pod is compared with
+          the MAC address of its next hop, or named as not checked. A wrong one got
+          a Yes.
+        - Diagnosis (explain) - a risk that nothing has confirmed, such as pods that
+          are not masqueraded, is printed as ``Check`` and has no fix. A rule that
+          real packets have passed is no cause.
+        - Diagnosis (explain) - if a NetworkPolicy allows a connection that the rules
+          of its engine drop, the answer says so. It says that no policy allows a
+          connection only if the objects show that.
+        - Diagnosis (explain) - if a request has left the last interface that was
+          watched, the answer says that the request or its reply is lost.
+        - Diagnosis (explain) - the prediction for a client outside the cluster begins
+          at the node that has seen its packets, and an address that a node has is
+          no longer called a host outside the cluster.
+        - Diagnosis - the counters ``UdpMemErrors``, ``XfrmInNoPols`` and ``Ip6InDiscards``
+          have the right meaning and advice.
         - General - if the installed collection has no ``MANIFEST.json``, reports
           name its version as ``unknown``.
         - Modules (kube_nat_chains) - a default, or an address that was read from
@@ -1358,6 +1419,11 @@ releases:
         - Modules - the Calico modules write no IPv6 chains and sets on a node whose
           Felix has IPv6 switched off in its environment, also after Felix has stopped,
           and with ``remember`` after a reboot.
+        - Molecule (molecule_init) - the job that previews manifests failed with an
+          inventory that reads the API. If ``nodenet_access=none`` and ``nodenet_cluster_file``
+          are extra variables, the inventory plugin ``metal.nodenet.cluster`` now
+          takes the nodes from that file. This also repairs jobs that an earlier version
+          has written.
         - Molecule - the scenario for users works if the installed collection has
           only the directories ``meta``, ``plugins``, ``roles`` and ``playbooks``.
           It needed files in ``molecule/shared``.
@@ -1366,19 +1432,52 @@ releases:
         - Roles - the tags ``kube_nat`` and ``calico_nat`` selected no task, and ``--skip-tags``
           with one of them skipped the removal of both roles' rules.
       minor_changes:
+        - Change windows (preview) - ``nodenet_proposed_base`` names the manifests
+          before the change. They are the previous manifests of the merge, objects
+          that the head lacks are deleted, and equal ones are left out.
+        - Change windows (preview) - ``nodenet_proposed_namespace`` is the namespace
+          of manifests that name none. Without it, a Service of the same name in another
+          namespace is named.
         - "Change windows - A line of the summary names the Service and what has changed,\
           \ such as ``port 80 \u2192 8000``, and then what follows for clients. A\
           \ page draws a flow only if it has few frontends and several receivers."
+        - Change windows - A preview warns if a Service fails only during a rollout,
+          if its pods do not declare its target port, or if a new Service gets no
+          endpoints. A headless Service that loses its endpoints is a loss.
         - Change windows - If ``apply`` refuses a plan, it names the object, variable,
           floating IP, pool or blocked range that differs, with the planned and the
           current value.
+        - 'Change windows - In a preview, pods follow the template of any workload:
+          they get its labels, ports and replicas. A new workload gets placeholder
+          pods, and a deleted one has none. ``Endpoints`` objects are mirrored.'
         - Change windows - ``nodenet_refuse``, ``node_refuse`` and the modules' ``refuse``
           accept ``losses``. It refuses exactly the changes that the summary shows
           in red. With it, ``plan`` and previews fail after they have written their
           reports. The generated CI job of the preview uses it. In a job that you
           already have, replace ``dropped`` and ``rejected``.
+        - Change windows - ``plan.md`` stays below the 1 MiB that GitHub shows, and
+          says what was cut.
+        - Change windows - a preview gives each changed kind or field that can affect
+          traffic, and whose effect it cannot compute, a line with a warning. ``nodenet_refuse=unknown``
+          fails on these. Harmless objects are only counted.
+        - Change windows - a preview shows as losses the removal of a pool with pods,
+          the end of its tunnel without BGP, the inputs on which Felix crashes in
+          nftables, and a service range with host bits.
+        - Diagnosis (explain) - the destination can be a node port on ``127.0.0.1``,
+          ``[::1]`` or ``localhost``, if the source is a node or a pod with ``hostNetwork``.
         - Diagnosis - nodes get the code of an audit as it is. Comments, types and
           blanks are no longer removed from it.
+        - Diagnosis - the finding ``bgp-configuration-ignored`` names a service range
+          with host bits.
+        - Diagnosis - the last line of ``verify`` and the manual say "unverified paths"
+          instead of "open ways". The keys of results are the same.
+        - Molecule (molecule_init) - the job that previews manifests compares the
+          head of a pull request with its merge base. With ``nodenet_proposed_command``,
+          it renders both sides, for example with ``helm template`` or ``kustomize
+          build``. It also gets ``nodenet_proposed_namespace``. On GitLab, it no longer
+          runs on the default branch. A job of an earlier version keeps working without
+          a base. To get the new one, move its file away, and run ``molecule_init``
+          again.
         - Roles - ``losses`` in ``node_refuse`` follows that summary. A real run checks
           all hosts of the batch before it writes.
         - Roles - a task that is ``changed`` without a diff says why.
@@ -1401,8 +1500,14 @@ releases:
       - losses.yml
       - missing-input.yml
       - plan-pins.yml
+      - preview-base.yml
+      - preview-jobs.yml
+      - preview-open.yml
+      - preview-pods.yml
+      - repeated-connections.yml
       - role-review.yml
       - rollback.yml
+      - shown-causes.yml
       - unknown-options.yml
       - upkeep.yml
     release_date: '2026-12-30'
