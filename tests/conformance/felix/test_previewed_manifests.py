@@ -38,7 +38,7 @@ WITHOUT_BROKEN_PROBE = ("r04", "r06", "r07")
 def preview_of(name, folder):
     (path,) = FOLDER.glob(f"{name}-*.json")
     case = json.loads(path.read_text())
-    items = [*json.loads((FOLDER / "cluster.json").read_text()), *case["objects"]]
+    items = [*json.loads((FOLDER / "cluster.json").read_text())["items"], *case["objects"]]
     side = "deleted" if case["kubectl"].endswith(" deleted") else "head"
     return case, previewed(folder, items, **{side: [case["manifest"]]}, mode=case["kube_proxy_mode"])
 
