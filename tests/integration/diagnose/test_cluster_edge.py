@@ -117,7 +117,7 @@ def test_a_node_that_does_not_masquerade_like_the_others(build, rules, chain):
     edge.run("node1", f"iptables -t nat -F {chain}")
     edge.reaches("client1", GATEWAY, 8080, False)
     edge.assert_audit("masquerade-missing", "Other nodes masquerade")
-    edge.assert_answer(POD, OUTSIDE, "unknown", "pod-address-kept")
+    assert "unlike on node2" in str(edge.assert_answer(POD, OUTSIDE, "unknown", "masquerade-missing").findings)
 
 
 @pytest.mark.parametrize(("fault", "words"), [
@@ -149,7 +149,7 @@ def test_a_network_with_routes_to_pods_needs_no_masquerading(build, cni, change,
     edge.run("outside", "ip route add 10.244.1.0/24 via 192.0.2.11")
     edge.reaches("client1", GATEWAY, 8080)
     edge.assert_audit(code, words, "note")
-    edge.assert_answer(POD, OUTSIDE, "unknown")
+    assert "masquerade-missing" not in codes_of(edge.assert_answer(POD, OUTSIDE, "unknown"), "node1")
 
 
 def test_every_kind_of_tunnel_counts_as_an_overlay(build, tmp_path):

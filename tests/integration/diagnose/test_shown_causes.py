@@ -62,6 +62,20 @@ def test_a_reply_that_another_node_drops_is_not_blamed_on_masquerading(cluster):
     assert all(finding.fix.startswith("Check") for finding in answer.findings), answer.findings
 
 
+def test_masquerading_is_the_cause_if_the_cni_of_another_node_masquerades(cluster):
+    cluster.run("outside", "iptables -t nat -A PREROUTING -d 203.0.113.50 -j DNAT --to 192.0.2.254")
+    cluster.servers.listen(cluster.hosts["outside"], "192.0.2.254", [8080])
+    cluster.run("node2", "iptables -t nat -N FLANNEL-POSTRTG; iptables -t nat -A POSTROUTING -j FLANNEL-POSTRTG; "
+                         "iptables -t nat -A FLANNEL-POSTRTG ! -d 10.244.0.0/16 -j MASQUERADE")
+    missing = "node1: unlike on node2, pods are not masq"
+    assert f"Check:    {missing}" in ask(cluster, "203.0.113.50:8080", with_packets=False)[1]
+    word, text = ask(cluster, "203.0.113.50:8080")
+    assert word == "no" and f"Cause:    {missing}" in text, text
+    cluster.run("outside", "ip route add 10.244.1.0/24 via 192.0.2.11")
+    word, text = ask(cluster, "203.0.113.50:8080")
+    assert word == "yes" and "Cause:" not in text, text
+
+
 def test_a_loss_at_a_shared_address_confirms_the_conflict(cluster):
     cluster.items += [pod(name, "10.244.2.10", node="node2") for name in ("server", "report")]
     cluster.run("node2", "ip neigh replace 10.244.2.10 dev cni0 lladdr 02:00:00:00:00:77")

@@ -84,11 +84,21 @@ class _Result(NamedTuple):
     cause: Cause | None
 
 
-def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
+def egress_of(view: NodeView) -> Egress | None:
+    """Return what a node does with the requests of its pods; None if that is unknown."""
+    return _summary(view, view.network.routing, _results(view)) if view.rules.routing else None
+
+
+def _results(view: NodeView) -> list[_Result]:
     network = view.network
     results = [_trace(view, pod) for pod in _routed_pods(network)]
     for bridge in network.bridges:
         results += _trace_bridge(view, network.subnets(bridge), bridge)
+    return results
+
+
+def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
+    network, results = view.network, _results(view)
     yield from _findings([(network.pool_of(pod.address[0]), cause) for pod, cause in results if cause])
     if egress := _summary(view, network.routing, results):
         # The result of a module cannot hold an enum.

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
 from ....module_utils.diagnosis.checks.egress import TOPIC, Egress, EgressState
 from ....module_utils.diagnosis.drops import BLOCKED
@@ -38,12 +38,18 @@ def _stopped(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
         yield node, finding.caused_by(egress.culprit, "pods cannot reach the outside")
 
 
+def expects_masquerading(nodes: Collection[Egress]) -> bool:
+    """Return whether these nodes show that each node of their cluster should masquerade its pods."""
+    masquerading = [egress for egress in nodes if egress.state == EgressState.MASQUERADED]
+    by_cni = any(egress.chain.startswith(_CLUSTER_WIDE) for egress in masquerading)
+    return by_cni or len(masquerading) > sum(egress.state == EgressState.KEPT for egress in nodes)
+
+
 def _not_masqueraded(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
-    masquerading = [egress for egress in nodes.values() if egress.state == EgressState.MASQUERADED]
     kept = {node: egress for node, egress in nodes.items() if egress.state == EgressState.KEPT}
-    by_cni = [egress for egress in masquerading if egress.chain.startswith(_CLUSTER_WIDE)]
+    is_expected = expects_masquerading(nodes.values())
     for node, egress in kept.items():
-        if by_cni or len(masquerading) > len(kept):
+        if is_expected:
             finding = MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")
         elif egress.chain or egress.has_overlay:
             finding = POD_ADDRESS_KEPT.finding(egress.evidence)

@@ -27,6 +27,7 @@ from .hidden_client import HiddenClient, hidden_client, with_hidden_client
 from .hops import Request, Way, ways_through
 from .nodes import open_node
 from .paths import Path, Problem, Visit
+from .peer_egress import EgressComparison, egress_comparison
 from .question import Question
 
 
@@ -60,6 +61,7 @@ class Follower:
         self._arrivals: dict[str, list[_Arrival]] = {}
         #: The paths that end for lack of a route, by the node that should have announced it.
         self._unlearned: dict[str, list[tuple[tuple[Visit, ...], Problem]]] = {}
+        self._egress: EgressComparison | None = None
         for frontend in question.destination.frontends:
             node = question.source.node or frontend.node
             if question.destination.problem:
@@ -89,6 +91,9 @@ class Follower:
             distinct = {arrival.request.key: arrival for arrival in self._arrivals[node]}
             ways = {key: self._ways(view, arrival) for key, arrival in distinct.items()}
             self._ends[node] = end_of(view)
+            if self._egress and self._egress.peer == node and not distinct and node not in self._unlearned:
+                # No request reaches this node, so its notes and findings are no part of the answer.
+                self._paths, notes, findings = self._egress.judged(self._paths, view), [], []
         except NetfilterError as error:
             self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
             return
@@ -112,6 +117,13 @@ class Follower:
                     self._end((*visits, visit), crossing)
                 else:
                     self._leave((*visits, visit), way, arrival.doubt or crossing, self._hidden(view, arrival, way))
+        self._ask_peer(view)
+
+    def _ask_peer(self, view: NodeView) -> None:
+        """Wait for one more node if it can show that the pods of the source's node should be masqueraded."""
+        if self._egress is None and (comparison := egress_comparison(self.question, view, self._paths)):
+            self._egress = comparison
+            self._arrivals.setdefault(comparison.peer, [])
 
     def give_up(self, node: str, cause: Cause) -> None:
         """End the paths that wait for a node whose state is not available."""
