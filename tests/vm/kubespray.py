@@ -105,6 +105,7 @@ class Kubespray:
         run_ip(self.nodes[name], [
             f"link add {link} address {_POD_MAC} mtu 1450 up type veth peer name eth0 mtu 1450 netns {host.name}",
             f"route add {address} dev {link}"])
+        self.nodes[name].exec("sysctl", "-qw", f"net.ipv4.conf.{link}.proxy_arp=1")
         run_ip(host, ["link set eth0 up", f"addr add {address}/32 dev eth0",
                       f"neigh add 169.254.1.1 lladdr {_POD_MAC} dev eth0",
                       "route add default via 169.254.1.1 dev eth0 onlink"])
