@@ -1391,11 +1391,15 @@ releases:
         - Diagnosis (explain) - if a NetworkPolicy allows a connection that the rules
           of its engine drop, the answer says so. It says that no policy allows a
           connection only if the objects show that.
+        - Diagnosis (explain) - if a node does not masquerade its pods, one more node
+          is read to tell a fault from a routed network.
         - Diagnosis (explain) - if a request has left the last interface that was
           watched, the answer says that the request or its reply is lost.
         - Diagnosis (explain) - the prediction for a client outside the cluster begins
           at the node that has seen its packets, and an address that a node has is
           no longer called a host outside the cluster.
+        - Diagnosis - in nftables mode, an empty set ``nodeport-ips`` is no longer
+          blamed on the option ``nodeport_addresses``.
         - Diagnosis - the counters ``UdpMemErrors``, ``XfrmInNoPols`` and ``Ip6InDiscards``
           have the right meaning and advice.
         - General - if the installed collection has no ``MANIFEST.json``, reports
@@ -1496,6 +1500,7 @@ releases:
           and ``n``.
     fragments:
       - 0.5.0.yml
+      - empty-node-port-set.yml
       - felix-hand-back.yml
       - losses.yml
       - missing-input.yml

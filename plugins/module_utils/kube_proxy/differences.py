@@ -19,13 +19,14 @@ from ..reconcile.differences import STALE, Differences, Names
 from ..reconcile.iptables.change import PlannedChange
 from ..reconcile.iptables.differences import RuleChange, summarize_differences
 from .arguments import ProxyParams
+from .detect.node_ports import NodePorts
 from .detect.running import ask_proxy, last_sync
 from .iptables import chain_names
 from .iptables.older_state import is_older_state
 from .iptables.read_options import options_from_rules, versions_from_rules
 from .nftables.names import TABLE
 from .nftables.older_state import is_older_table
-from .nftables.read_options import options_from_tables, versions_from_tables
+from .nftables.read_options import node_port_cidrs, options_from_tables, versions_from_tables
 from .options import PRIMARY, former_addresses
 
 #: Older kubelets write rules in these chains, too.
@@ -59,8 +60,9 @@ def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
     desired = {family: plan.after for family, plan in plans.items() if plan and plan.after}
     missing = [f"{family} {TABLE}" for family in desired if family not in current]
     options = options_from_tables(current)
-    if _lacks_node_address(options.get("nodeport_addresses", ()), params, node):
-        del options["nodeport_addresses"]
+    selects_nothing = not NodePorts(node_port_cidrs(current)).addresses
+    if selects_nothing or _lacks_node_address(options.get("nodeport_addresses", ()), params, node):
+        options.pop("nodeport_addresses", None)
     cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params.layout, versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options))

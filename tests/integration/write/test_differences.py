@@ -99,6 +99,8 @@ def test_a_missing_primary_address_is_no_other_option(nft_node: Node, tmp_path) 
     assert result.get("changed"), result
     nft_node.exec("nft", "flush set ip kube-proxy nodeport-ips")
     assert differences(nft_node, **arguments) == {"missing": {"count": 1, "names": ["nodeport-ips"]}}
+    # A running kube-proxy reports its primary addresses in this form.
+    assert "cause" not in differences(nft_node, **arguments, nodeport_addresses=["192.0.2.11/32"])
     nft_node.exec("nft", "add element ip kube-proxy nodeport-ips { 192.0.2.99 }")
     arguments["nodeport_addresses"] = ["primary"]
     found = differences(nft_node, **arguments)
