@@ -50,7 +50,8 @@ def families_by_evidence(options: CalicoOptions, context: RunContext, earlier: E
     has_felix = _are_of_felix(chains) or (names.FORWARD in chains and names.CIDR_BLOCK not in chains)
     if has_felix or not chains.isdisjoint(absent.owned_chains) or _has_sets(options, context, absent):
         return None
-    return setting
+    # A table without any chain has lost its content. With IPv6 switched off, Felix creates none.
+    return None if options.nftables and not chains and _has_table(context, IPV6) else setting
 
 
 def has_ipv6_pool(objects: Sequence[Any]) -> bool:
@@ -98,10 +99,12 @@ def _iptables_chains(context: RunContext, family: str) -> Iterator[str]:
             yield from (name for name in known if dump.has_chain((name,)))
 
 
+def _has_table(context: RunContext, family: str) -> bool:
+    return f"{NFT_FAMILIES[family]} {names.TABLE}" in context.node.all_tables()
+
+
 def _names_in_table(context: RunContext, family: str) -> set[str]:
-    if f"{NFT_FAMILIES[family]} {names.TABLE}" not in context.node.all_tables():
-        return set()
-    return set(context.node.names_in_table(family, names.TABLE))
+    return set(context.node.names_in_table(family, names.TABLE)) if _has_table(context, family) else set()
 
 
 def _has_sets(options: CalicoOptions, context: RunContext, absent: ManagerRules) -> bool:
