@@ -69,10 +69,10 @@ def _pods(item, numbers):
         owner, labels, node = (kind, name), {}, index % len(NODES)
         if kind in _HASH_LABELS:
             owner, labels = ("ReplicaSet", f"{name}-5d8f"), {_HASH_LABELS[kind]: "5d8f"}
-        pod_name = f"{owner[1]}-{index}" if kind == "StatefulSet" else f"{owner[1]}-x{next(numbers)}"
+        pod_name = f"{owner[1]}-{index}" if kind == "StatefulSet" else f"{owner[1]}-x{next(numbers, 0)}"
         labels |= {"StatefulSet": {"statefulset.kubernetes.io/pod-name": pod_name}, "Job": {"job-name": name},
                    "DaemonSet": {"pod-template-generation": "1"}}.get(kind, {})
-        number = next(numbers)
+        number = next(numbers, 0)
         yield manifest("Pod", pod_name, spec={**template["spec"], "nodeName": NODES[node]}, metadata={
             "namespace": "default", "labels": {**template["metadata"]["labels"], **labels},
             "ownerReferences": [{"kind": owner[0], "name": owner[1], "controller": True}]}, status={

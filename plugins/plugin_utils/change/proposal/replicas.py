@@ -92,7 +92,7 @@ class Rollout:
         on_node = Counter(_node(self._active[key]) for key in kept)
         allowed = self._allowed_nodes() if self._wanted > len(kept) else []
         nodes = []
-        for _ in range(self._wanted - len(kept) if allowed else 0):
+        for _replica in range(self._wanted - len(kept) if allowed else 0):
             nodes.append(min(allowed, key=lambda node: (on_node[node], node not in vacated_nodes)))
             on_node[nodes[-1]] += 1
         return nodes
