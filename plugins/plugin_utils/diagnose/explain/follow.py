@@ -91,16 +91,10 @@ class Follower:
             distinct = {arrival.request.key: arrival for arrival in self._arrivals[node]}
             ways = {key: self._ways(view, arrival) for key, arrival in distinct.items()}
             self._ends[node] = end_of(view)
-            if self._egress and self._egress.peer == node and not distinct and node not in self._unlearned:
-                # No request reaches this node, so its notes and findings are no part of the answer.
-                self._paths, notes, findings = self._egress.judged(self._paths, view), [], []
         except NetfilterError as error:
             self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
             return
-        for text in notes:
-            self._note(node, text)
-        for finding in findings:
-            self.remarks.setdefault(finding, set()).add(node)
+        self._take_in(node, view, notes, findings)
         self._end_unlearned(node)
         for arrival in self._arrivals.pop(node):
             visits, request, bypass = arrival[:3]
@@ -118,6 +112,16 @@ class Follower:
                 else:
                     self._leave((*visits, visit), way, arrival.doubt or crossing, self._hidden(view, arrival, way))
         self._ask_peer(view)
+
+    def _take_in(self, node: str, view: NodeView, notes: list[str], findings: list[Finding]) -> None:
+        """Keep the notes and findings of a node, unless it was only read for a comparison."""
+        if self._egress and self._egress.peer == node and not self._arrivals[node] and node not in self._unlearned:
+            self._paths = self._egress.judged(self._paths, view)
+            return
+        for text in notes:
+            self._note(node, text)
+        for finding in findings:
+            self.remarks.setdefault(finding, set()).add(node)
 
     def _ask_peer(self, view: NodeView) -> None:
         """Wait for one more node if it can show that the pods of the source's node should be masqueraded."""
