@@ -37,6 +37,9 @@ _CONSEQUENCES = (
     ("/Helm", "a controller renders manifests from it"),
     ("argoproj.io/Application", "a controller renders manifests from it"),
     ("toolkit.fluxcd.io/", "a controller renders manifests from it"))
+#: The operators of selectors that name no whole value of a label.
+_TESTS_OF_PRESENCE = ("Exists", "DoesNotExist", "has")
+_TESTS_OF_PARTS = ("contains", "starts", "ends")
 _EMPTY: tuple[object, ...] = (None, "", [], {})
 _NAMING_LABELS = ("app", "k8s-app", "app.kubernetes.io/name", "app.kubernetes.io/part-of")
 
@@ -106,11 +109,23 @@ def _of_pods(edit: Edit, policies: Sequence[ApiObject]) -> Iterator[Remark]:
     labels = [change._replace(path=key) for change in changes if (key := change.path.partition(prefix)[2])]
     for policy in policies if labels else ():
         words = set(re.findall(r"[\w./-]+", str(policy.get("spec"))))
-        if named := [label for label in labels if label.path in words and {str(label.old), str(label.new)} & words]:
+        if named := [label for label in labels if _can_select_by(label, words)]:
             name = one_line(value_at(policy, "metadata", "name"))
             yield unknown_remark(edit.key, edit.file, f"label {describe_fields(named, with_values=True)}",
                                  f"the policy {name} selects pods by it")
             return
+
+
+def _can_select_by(label: FieldChange, words: set[str]) -> bool:
+    """Return whether the change of a label can matter to a policy with these words.
+
+    Words fit the selectors of each policy engine. Evaluating those would also need the labels that each engine adds.
+    """
+    if label.path not in words:
+        return False
+    if None in (label.old, label.new) and not words.isdisjoint(_TESTS_OF_PRESENCE):
+        return True
+    return not words.isdisjoint((str(label.old), str(label.new), *_TESTS_OF_PARTS))
 
 
 def _of_evaluated(edit: Edit) -> Iterator[Remark]:

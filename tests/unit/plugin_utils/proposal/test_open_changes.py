@@ -103,6 +103,33 @@ def test_a_policy_that_stays_names_a_label_that_changes(tmp_path):
     assert level == "unknown" and "role client → buyer" in text and "policy shop" in text
 
 
+def labelled(**labels):
+    return edited(workload("cart"), "spec", "template", "metadata", "labels", {"app": "cart", **labels})
+
+
+def expression(operator, *values):
+    return edited(POLICY, "spec", "podSelector", {"matchExpressions": [
+        {"key": "tier", "operator": operator, "values": list(values)}]})
+
+
+def calico_policy(selector):
+    return manifest("NetworkPolicy", "shop", CALICO, spec={"selector": selector})
+
+
+@pytest.mark.parametrize(("policy", "old", "new", "is_named"), [
+    (expression("Exists"), {"tier": "web"}, {}, True),
+    (expression("DoesNotExist"), {}, {"tier": "web"}, True),
+    (calico_policy("!has(tier)"), {}, {"tier": "web"}, True),
+    (calico_policy("tier starts with 'we'"), {"tier": "web"}, {"tier": "shop"}, True),
+    (calico_policy("tier contains 'e'"), {"tier": "web"}, {"tier": "shop"}, True),
+    (expression("Exists"), {"tier": "web"}, {"tier": "shop"}, False),
+    (expression("In", "db"), {}, {"tier": "web"}, False),
+    (calico_policy("has(zone)"), {}, {"tier": "web"}, False)])
+def test_a_policy_can_select_by_a_label_without_naming_its_value(tmp_path, policy, old, new, is_named):
+    found = remarks(tmp_path, [policy, labelled(**old)], [policy, labelled(**new)])
+    assert [(level, "policy shop" in text) for level, text in found] == [("unknown", True)] * is_named
+
+
 PLAIN = edited(POOL, "spec", "vxlanMode", "Never")
 BIRD = manifest("ClusterInformation", "default", CALICO, spec={"clusterType": "k8s,bgp"})
 NO_MESH = edited(BGP, "spec", "nodeToNodeMeshEnabled", False)
