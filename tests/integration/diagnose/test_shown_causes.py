@@ -76,6 +76,27 @@ def test_masquerading_is_the_cause_if_the_cni_of_another_node_masquerades(cluste
     assert word == "yes" and "Cause:" not in text, text
 
 
+@pytest.mark.parametrize("obstacle", ["no pods", "not in the run", "on the path"])
+def test_the_comparison_of_masquerading_finds_a_node_that_tells(start_cluster, obstacle):
+    cluster = start_cluster(HOST_GW)
+    for name in ("node2", "node3"):
+        cluster.run(name, "iptables -t nat -N FLANNEL-POSTRTG; iptables -t nat -A POSTROUTING -j FLANNEL-POSTRTG; "
+                          "iptables -t nat -A FLANNEL-POSTRTG ! -d 10.244.0.0/16 -j MASQUERADE")
+    destination, peer = "203.0.113.50:8080", "node3"
+    if obstacle == "no pods":
+        cluster.run("node2", "ip link del cni0")
+    elif obstacle == "on the path":
+        destination, peer = "10.96.0.77:80", "node2"
+        cluster.items += [service("mixed", clusterIP="10.96.0.77"), endpoint_slice(
+            "203.0.113.50", endpoint("10.244.2.10", node="node2"), name="mixed", service_name="mixed")]
+        assert not cluster.nodes["node1"].module(cluster=str(cluster.write_items()), node_name="node1", backend="nft",
+                                                 detect_local={"cidrs": ["10.244.0.0/16"]}).get("failed")
+    nodes = {name: node for name, node in cluster.nodes.items() if (obstacle, name) != ("not in the run", "node2")}
+    question = question_of(cluster, destination)
+    answer = answer_of(follow(question, lambda name: name in nodes and read_state(nodes[name])))
+    assert f"unlike on {peer}" in str(answer.findings), answer.details
+
+
 def test_a_loss_at_a_shared_address_confirms_the_conflict(cluster):
     cluster.items += [pod(name, "10.244.2.10", node="node2") for name in ("server", "report")]
     cluster.run("node2", "ip neigh replace 10.244.2.10 dev cni0 lladdr 02:00:00:00:00:77")

@@ -94,7 +94,9 @@ class Follower:
         except NetfilterError as error:
             self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
             return
-        self._take_in(node, view, notes, findings)
+        # What a node has that is only read for a comparison does not concern this connection.
+        if self._arrivals[node] or node in self._unlearned:
+            self._take_in(node, notes, findings)
         self._end_unlearned(node)
         for arrival in self._arrivals.pop(node):
             visits, request, bypass = arrival[:3]
@@ -111,23 +113,21 @@ class Follower:
                     self._end((*visits, visit), crossing)
                 else:
                     self._leave((*visits, visit), way, arrival.doubt or crossing, self._hidden(view, arrival, way))
-        self._ask_peer(view)
+        self._egress = self._egress or egress_comparison(self.question, view, self._paths)
+        self._compare_egress(node, view)
 
-    def _take_in(self, node: str, view: NodeView, notes: list[str], findings: list[Finding]) -> None:
-        """Keep the notes and findings of a node, unless it was only read for a comparison."""
-        if self._egress and self._egress.peer == node and not self._arrivals[node] and node not in self._unlearned:
-            self._paths = self._egress.judged(self._paths, view)
-            return
+    def _take_in(self, node: str, notes: list[str], findings: list[Finding]) -> None:
         for text in notes:
             self._note(node, text)
         for finding in findings:
             self.remarks.setdefault(finding, set()).add(node)
 
-    def _ask_peer(self, view: NodeView) -> None:
-        """Wait for one more node if it can show that the pods of the source's node should be masqueraded."""
-        if self._egress is None and (comparison := egress_comparison(self.question, view, self._paths)):
-            self._egress = comparison
-            self._arrivals.setdefault(comparison.peer, [])
+    def _compare_egress(self, node: str, view: NodeView | None) -> None:
+        """Wait for another node while one can show that the pods of the source's node should be masqueraded."""
+        if self._egress and self._egress.peer == node:
+            self._paths = self._egress.judged(self._paths, view)
+        if self._egress and self._egress.peer:
+            self._arrivals.setdefault(self._egress.peer, [])
 
     def give_up(self, node: str, cause: Cause) -> None:
         """End the paths that wait for a node whose state is not available."""
@@ -137,6 +137,7 @@ class Follower:
             for problem in filter(None, (arrival.bypass, arrival.doubt and unread)):
                 self._remark(problem.node, problem.cause._replace(outcome=Status.UNKNOWN))
             self._end((*arrival.visits, Visit(node)), arrival.doubt or unread)
+        self._compare_egress(node, None)
 
     def _ways(self, view: NodeView, arrival: _Arrival) -> list[Way]:
         ways = ways_through(self.question, view, arrival.request)

@@ -9,7 +9,6 @@ One node does not show whether that is a fault, because the network can have rou
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from ....module_utils.diagnosis.checks.egress import Egress, EgressState, egress_of
 from ....module_utils.diagnosis.masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT
@@ -19,35 +18,50 @@ from ..across.egress import expects_masquerading
 from .paths import Path, Problem
 from .question import Question
 
+#: A node without pods shows nothing, nor does one that cannot be read.
+_MOST_PEERS = 3
 
-class EgressComparison(NamedTuple):
-    """What a node does with the requests of its pods, and the node to compare it with."""
 
-    node: str
-    egress: Egress
-    peer: str
+class EgressComparison:
+    """What a node does with the requests of its pods, and the nodes to compare it with."""
 
-    def judged(self, paths: Sequence[Path], peer_view: NodeView) -> list[Path]:
-        """Return the paths, with masquerading as missing if the peer shows that. It stays a risk without packets."""
-        of_peer = _egress(peer_view)
-        if of_peer is None or not expects_masquerading([self.egress, of_peer]):
+    def __init__(self, node: str, egress: Egress, peers: Sequence[str]) -> None:
+        self._node, self._egress, self._peers = node, egress, list(peers)
+
+    @property
+    def peer(self) -> str:
+        """The node whose state is needed next; empty if the comparison has ended."""
+        return self._peers[0] if self._peers else ""
+
+    def judged(self, paths: Sequence[Path], peer_view: NodeView | None) -> list[Path]:
+        """Return the paths, with masquerading as missing if the peer shows that. It stays a risk without packets.
+
+        ``peer_view``: None if the peer could not be read. If it shows nothing, the next node becomes the peer.
+        """
+        peer = self._peers.pop(0)
+        of_peer = _egress(peer_view) if peer_view else None
+        if of_peer is None or of_peer.state not in (EgressState.MASQUERADED, EgressState.KEPT):
             return list(paths)
-        return [path._replace(problem=self._as_missing(path.problem))
-                if path.problem and _keeps_source(path.problem, self.node) else path for path in paths]
-
-    def _as_missing(self, problem: Problem) -> Problem:
-        text = f"unlike on {self.peer}, {problem.cause.text}"
-        return Problem(self.node, problem.cause._replace(code=MASQUERADE_MISSING, text=text))
+        self._peers.clear()
+        if not expects_masquerading([self._egress, of_peer]):
+            return list(paths)
+        return [path._replace(problem=_as_missing(path.problem, peer))
+                if path.problem and _keeps_source(path.problem, self._node) else path for path in paths]
 
 
 def egress_comparison(question: Question, view: NodeView, paths: Sequence[Path]) -> EgressComparison | None:
     """Return a comparison if a path leaves this node with the address of a pod, and no IPPool decides that."""
     node = view.node_name
-    peer = min(question.nodes.keys() - {node}, default="")
-    if not peer or not any(path.problem and _keeps_source(path.problem, node) for path in paths):
+    peers = sorted(question.nodes.keys() - {node})[:_MOST_PEERS]
+    if not peers or not any(path.problem and _keeps_source(path.problem, node) for path in paths):
         return None
     egress = _egress(view)
-    return EgressComparison(node, egress, peer) if egress and egress.state == EgressState.KEPT else None
+    return EgressComparison(node, egress, peers) if egress and egress.state == EgressState.KEPT else None
+
+
+def _as_missing(problem: Problem, peer: str) -> Problem:
+    text = f"unlike on {peer}, {problem.cause.text}"
+    return Problem(problem.node, problem.cause._replace(code=MASQUERADE_MISSING, text=text))
 
 
 def _keeps_source(problem: Problem, node: str) -> bool:
