@@ -94,9 +94,7 @@ class Follower:
         except NetfilterError as error:
             self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
             return
-        # What a node has that is only read for a comparison does not concern this connection.
-        if self._arrivals[node] or node in self._unlearned:
-            self._take_in(node, notes, findings)
+        self._take_in(node, notes, findings)
         self._end_unlearned(node)
         for arrival in self._arrivals.pop(node):
             visits, request, bypass = arrival[:3]
@@ -113,10 +111,12 @@ class Follower:
                     self._end((*visits, visit), crossing)
                 else:
                     self._leave((*visits, visit), way, arrival.doubt or crossing, self._hidden(view, arrival, way))
-        self._egress = self._egress or egress_comparison(self.question, view, self._paths)
         self._compare_egress(node, view)
 
     def _take_in(self, node: str, notes: list[str], findings: list[Finding]) -> None:
+        """Keep the notes and findings of a node, unless it was only read for a comparison."""
+        if not self._arrivals[node] and node not in self._unlearned:
+            return
         for text in notes:
             self._note(node, text)
         for finding in findings:
@@ -124,7 +124,9 @@ class Follower:
 
     def _compare_egress(self, node: str, view: NodeView | None) -> None:
         """Wait for another node while one can show that the pods of the source's node should be masqueraded."""
-        if self._egress and self._egress.peer == node:
+        if self._egress is None and view:
+            self._egress = egress_comparison(self.question, view, self._paths)
+        elif self._egress and self._egress.peer == node:
             self._paths = self._egress.judged(self._paths, view)
         if self._egress and self._egress.peer:
             self._arrivals.setdefault(self._egress.peer, [])
