@@ -13,6 +13,7 @@ import sys
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeResponse
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.judge import fix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
 from support.builders import endpoint, endpoint_slice, service
@@ -103,6 +104,15 @@ def test_a_counter_of_other_traffic_is_not_named(cluster, rate):
                                                                        "vethclient2"), "the queue drops")
     paths = follow(cluster, [Connection("10.244.1.20", "10.96.0.2", 80)] * COPIES)
     assert {path.loss.cause.counter for path in paths} == {"XfrmInPolBlock"}
+
+
+def test_a_link_on_which_ipv6_is_disabled(start_cluster):
+    cluster = start_cluster(HOST_GW, count=2, ipv6=True)
+    cluster.run("node2", "ip link set eth0 address 02:00:00:00:00:12; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1")
+    cluster.run("node1", "ip neigh replace 2001:db8:ff::12 dev eth0 lladdr 02:00:00:00:00:12")
+    paths = follow(cluster, [Connection("2001:db8:1::20", "2001:db8:2::10", 8080)] * COPIES, ["2001:db8:2::10"])
+    assert {path.loss.cause.counter for path in paths} == {"Ip6InDiscards"}
+    assert "disable_ipv6" in fix_of(paths[0].loss)
 
 
 def test_a_queue_that_also_drops_arp(cluster):
