@@ -16,8 +16,8 @@ from .enforce import PLAN_AGAIN, EnforcedPlan
 from .modules import NodeModules
 from .window_settings import WindowSettings
 
-_NO_NODE = ("nodenet_strict: this host is no Node of the cluster. If it is one, set node_name. Otherwise leave it out "
-            "with nodenet_hosts or --limit")
+_NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
+            "out with nodenet_hosts or --limit")
 # Ansible starts a process for each task, and the first task of apply has all hosts.
 _read_plan = cache(EnforcedPlan)
 

@@ -63,7 +63,7 @@ def test_a_reviewer_needs_no_plan_for_check_mode(fleet: Fleet) -> None:
 def test_a_host_that_is_no_node_stops_a_strict_window_before_any_change(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     before = fleet.saves()
-    fleet.playbook("apply", **PLAN).failed("refused node3 nodenet_strict: this host is no Node of the cluster")
+    fleet.playbook("apply", **PLAN).failed("refused node3 nodenet_strict: this host is not a Node of the cluster")
     assert fleet.saves() == before
     fleet.playbook("apply", "--limit", "node1,node2", **PLAN).ok()
     assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")

@@ -245,7 +245,7 @@ class Observation:
             if seen.exit == INTO_VPN:
                 yield f"{seen.link} hides the packet, so either node can also have dropped its outer packet"
             elif seen.exit == TO_NETWORK and seen.next_hop != seen.destination and not self._owner(seen.next_hop):
-                yield f"its next hop is {seen.next_hop}, which is no node"
+                yield f"its next hop is {seen.next_hop}, which is not a node"
             if seen.program:
                 yield f"{seen.program} of {seen.link} can hide the next step"
         for node in filter(self._reports.__contains__, loss.nodes):
