@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -21,8 +20,7 @@ from ..node_state.from_files import SavedState
 from ..trace.compare.rows import traffic_of
 from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
-
-_set_names = re.compile(r"--match-set (\S+)").findall
+from ..trace.parse.from_iptables import ipsets_in
 
 
 def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -> dict[str, Any]:
@@ -53,5 +51,5 @@ def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -
 def _changed_sets(before: RuleSet, after: RuleSet) -> list[str]:
     """Return the names of the ipsets that rules use and that differ."""
     names = {name for rules in (before, after) for table in rules.iptables.values() for chain in table.chains.values()
-             for rule in chain for name in _set_names(rule)}
+             for rule in chain for name in ipsets_in(rule)}
     return [name for name in sorted(names) if before.find_set(name) != after.find_set(name)]

@@ -51,7 +51,7 @@ class AffectedDestinations:
         """``limit``: how many destinations are searched at most. ``changed_sets``: ipsets that differ."""
         self._sets = (before, after)
         self._limit = limit
-        self._changed_sets = tuple(f"--match-set {name} " for name in changed_sets)
+        self._changed_sets = frozenset(changed_sets)
         self._references: dict[str, dict[str, list[tuple[str, str]]]] = {}
         self._entering: dict[tuple[str, str], dict[Destination, bool]] = {}
         #: False if there are more destinations than the limit allows.
@@ -86,7 +86,11 @@ class AffectedDestinations:
                 elif one is not other and list(one) != list(other):
                     yield table, chain, _differing(one, other)
                 if self._changed_sets:
-                    yield table, chain, [rule for rule in one if any(name in rule for name in self._changed_sets)]
+                    yield table, chain, self._with_changed_sets(table, one)
+
+    def _with_changed_sets(self, table: str, rules: Sequence[str]) -> list[str]:
+        ipsets = self._models(table)[0].ipsets
+        return [rule for rule in rules if not self._changed_sets.isdisjoint(ipsets(rule))]
 
     def _models(self, table: str) -> list[RuleTable]:
         return list(dict.fromkeys(one.models[table] for one in self._sets if table in one.models))

@@ -119,6 +119,9 @@ class RuleTable(Protocol):
     def targets(self, rule: str) -> Iterable[str]:
         """Return the chains that an expanded rule leads to, and perhaps names that are no chains."""
 
+    def ipsets(self, rule: str) -> Iterable[str]:
+        """Return the names of the ipsets that a rule matches against."""
+
     def destination(self, rule: str) -> int | None:
         """Return the destination of an expanded rule if it is a single address."""
 

@@ -31,6 +31,7 @@ _STATELESS_MATCHES = frozenset({"comment", "tcp", "udp", "sctp", "multiport", "i
                                 "limit", "connlimit"})
 _MAPPED = re.compile(r"(?<!\S)(! |)-([sd]) (?=::ffff:\d+\.)")
 _single_destination = re.compile(r"-d ([0-9a-f.:]+)/(?:32|128) ").match
+ipsets_in = re.compile(r"--match-set (\S+)").findall
 
 
 class _Index(NamedTuple):
@@ -131,6 +132,10 @@ class IptablesTable:
         # Nearly all rules end with their target, and this is faster than parsing them.
         target = rule[rule.rfind("-j ") + 3:]
         return (target,) if target in self.chains else () if target.startswith("DNAT ") else (target_of(rule),)
+
+    def ipsets(self, rule: str) -> Iterable[str]:
+        """Return the names of the ipsets that a rule matches against."""
+        return ipsets_in(rule)
 
     def destination(self, rule: str) -> int | None:
         """Return the destination of a rule if it is a single address."""

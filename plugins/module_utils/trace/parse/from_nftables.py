@@ -103,6 +103,10 @@ class NftablesTable:
         """Return the chains that an expanded rule leads to."""
         return _targets(rule)
 
+    def ipsets(self, rule: str) -> Iterable[str]:
+        """Return no names. The sets of a table are in its expanded rules."""
+        return ()
+
     def destination(self, rule: str) -> int | None:
         """Return the destination of an expanded rule if it is a single address."""
         found = _destination(rule)
