@@ -1341,6 +1341,8 @@ releases:
       bugfixes:
         - 'Change windows (plan) - a preview with ``nodenet_access: none`` no longer
           warns that it uses the connection of the inventory.'
+        - Change windows (preview) - a changed label of pods also gets a warning if
+          a policy tests only whether it exists, or a part of its value.
         - Change windows (preview) - where kubectl, Helm 3 and server-side apply differ,
           the worst result is shown, and each loss names its tool. The names of managers
           and a stale annotation of kubectl no longer hide a loss.
@@ -1398,6 +1400,9 @@ releases:
         - Diagnosis (explain) - the prediction for a client outside the cluster begins
           at the node that has seen its packets, and an address that a node has is
           no longer called a host outside the cluster.
+        - Diagnosis (explain) - to tell whether masquerading is missing, up to three
+          other nodes are tried. A node without pods, or one that could not be read,
+          ended the comparison.
         - Diagnosis - in nftables mode, an empty set ``nodeport-ips`` is no longer
           blamed on the option ``nodeport_addresses``.
         - Diagnosis - the counters ``UdpMemErrors``, ``XfrmInNoPols`` and ``Ip6InDiscards``
@@ -1500,11 +1505,13 @@ releases:
           and ``n``.
     fragments:
       - 0.5.0.yml
+      - egress-peers.yml
       - empty-node-port-set.yml
       - felix-hand-back.yml
       - losses.yml
       - missing-input.yml
       - plan-pins.yml
+      - policy-labels.yml
       - preview-base.yml
       - preview-jobs.yml
       - preview-open.yml
