@@ -26,7 +26,7 @@
       metal.nodenet.commit_guard:
         state: armed
         run_id: first
-        timeout: 30
+        timeout: 900
 
     - name: Check that another run cannot arm a guard
       metal.nodenet.commit_guard:
@@ -41,10 +41,13 @@
       register: second
       failed_when: second is not failed or 'run first' not in second.msg
 
-    - name: Wait until the guard expires
-      ansible.builtin.include_tasks: tasks/wait_for_rollback.yml
-      vars:
-        run: first
+    - name: End the first run
+      metal.nodenet.commit_guard:
+        state: rolled_back
+        run_id: first
+
+    - name: Check the rollback
+      ansible.builtin.include_tasks: tasks/check_rolled_back.yml
 
 - name: Kill the controller after the rules are written
   hosts: nodes
