@@ -52,6 +52,25 @@ def test_a_service_without_endpoints_is_refused(kube_node: Node) -> None:
     assert run(kube_node, refuse=["unmasqueraded"])["changed"]
 
 
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_saved_rules_need_no_ipsets_unless_they_use_one(kube_node: Node, tmp_path, mode: str) -> None:
+    def effects() -> dict[str, Any]:
+        for suffix, *command in (("iptables-save", kube_node.tool("ipv4", "-save")),
+                                 ("nft", "nft", "list", "ruleset")):
+            (tmp_path / f"node-1.{suffix}").write_text(kube_node.exec(*command))
+        return run(kube_node, check=True, saves=str(tmp_path / "node-1"), **options)["traffic"]
+
+    options = {"mode": mode, "families": ["ipv4"], "node_addresses": ["192.0.2.11"]}
+    assert run(kube_node, "10.244.1.5", **options)["changed"]
+    traffic = effects()
+    assert traffic["complete"] and traffic["losses"], traffic
+    kube_node.exec("ipset", "create", "cali40masq-ipam-pools", "hash:net")
+    kube_node.iptables("-t", "nat", "-A", "POSTROUTING", "-m", "set", "--match-set", "cali40masq-ipam-pools", "src",
+                  "-j", "MASQUERADE")
+    traffic = effects()
+    assert not traffic["complete"] and "ipset save" in traffic["unfinished"], traffic
+
+
 @pytest.mark.slow
 def test_only_the_form_of_the_rules_changes(kube_node: Node) -> None:
     run(kube_node, "10.244.1.5")

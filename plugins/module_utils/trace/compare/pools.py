@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from ...netfilter.errors import BackendError
 from ...netfilter.model import IPV4
 from ...netfilter.nftables.model import EMPTY_TABLE, NftTable
 from ..evaluate.rule_set import RuleSet
@@ -38,9 +39,21 @@ def set_members(rule_sets: Iterable[RuleSet], set_ids: Sequence[str]) -> dict[Ra
     members: set[str] = set()
     for rules in rule_sets:
         for name in (f"cali{4 if rules.family == IPV4 else 6}0{set_id}" for set_id in set_ids):
-            ipset, in_table = rules.find_set(name), calico_table(rules).sets.get(name)
-            members.update(ipset.members if ipset else (), in_table.elements if in_table else ())
+            in_table = calico_table(rules).sets.get(name)
+            members.update(_ipset_members(rules, name), in_table.elements if in_table else ())
     return by_addresses(members)
+
+
+def _ipset_members(rules: RuleSet, name: str) -> Iterable[str]:
+    """Return the members of an ipset. Saved files can lack the ipsets, which is an error only if a rule uses it."""
+    try:
+        ipset = rules.find_set(name)
+    except BackendError as error:
+        if error.missing and not any(name in rule for table in rules.iptables.values()
+                                     for chain in table.chains.values() for rule in chain):
+            return ()
+        raise
+    return ipset.members if ipset else ()
 
 
 def calico_table(rules: RuleSet) -> NftTable:
