@@ -32,8 +32,9 @@ def _objects(recording: Recording, folder: Path) -> list[Any]:
     return items
 
 
-def _identity(item: dict[str, Any]) -> tuple[str, str]:
-    return item["kind"], item["metadata"]["name"]
+def _identity(item: dict[str, Any]) -> tuple[str, ...]:
+    """A pool with another CIDR is another object, because Calico rejects that change."""
+    return item["kind"], item["metadata"]["name"], item.get("spec", {}).get("cidr", "")
 
 
 @pytest.mark.parametrize(("old", "new"), [
