@@ -66,7 +66,7 @@ def test_saved_rules_need_no_ipsets_unless_they_use_one(kube_node: Node, tmp_pat
     assert traffic["complete"] and traffic["losses"], traffic
     kube_node.exec("ipset", "create", "cali40masq-ipam-pools", "hash:net")
     kube_node.iptables("-t", "nat", "-A", "POSTROUTING", "-m", "set", "--match-set", "cali40masq-ipam-pools", "src",
-                  "-j", "MASQUERADE")
+                       "-j", "MASQUERADE")
     traffic = effects()
     assert not traffic["complete"] and "ipset save" in traffic["unfinished"], traffic
 
