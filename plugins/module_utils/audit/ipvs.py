@@ -44,6 +44,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import PlanSummary
 from ..reconcile.differences import summarize_kinds
 from ..reconcile.result import RunResult
+from ..trace.parse.from_iptables import ipsets_in
 
 _ADDRESS = f"address of {IPVS_INTERFACE}:"
 _member = re.compile(r"([^,]+),(\w+):(\d+)").match
@@ -170,7 +171,7 @@ def _rule_differences(options: ProxyOptions, family: str, tables: Tables, requir
 
     services = users(required)
     used = {name for table in tables.values() for chain, rules in table.chains.items() if chain != "KUBE-IPVS-FILTER"
-            for rule in rules for name in re.findall(r"--match-set (\S+)", rule)}
+            for rule in rules for name in ipsets_in(rule)}
     filled = services.keys() | (users(allowed).keys() & used)
     desired = ipvs_chains(options, family, [name for name in IPVS_SETS if ipvs_set(name, family) in filled])
     if additions:
@@ -186,7 +187,7 @@ def _rule_differences(options: ProxyOptions, family: str, tables: Tables, requir
                        if before else Difference(chain, "", f"{head} -N {chain}"))
             yield from (Difference(chain, f"{head} -A {chain} {rule}", "") for rule in removed)
             for rule in added:
-                owners = [one for name in re.findall(r"--match-set (\S+)", rule) for one in services.get(name, ())]
+                owners = [one for name in ipsets_in(rule) for one in services.get(name, ())]
                 yield from (Difference(owner, "", f"{head} -A {chain} {rule}") for owner in owners or [
                     chain if chain.startswith("KUBE-") else f"{chain}->{target_of(rule)}"])
 

@@ -28,6 +28,7 @@ from ..trace.model.host import Addresses
 from ..trace.model.ranges import interface_names, union
 from ..trace.model.routing import Routing
 from ..trace.model.values import LOOPBACK
+from ..trace.parse.from_iptables import ipsets_in
 
 _IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
@@ -93,7 +94,7 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
     if node.virtual_servers() is None and any(re.search(r"--match-set KUBE-(?:6-)?CLUSTER-IP ", one) for one in texts):
         yield ("kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated without "
                "the output of ipvsadm -Sn")
-    sets = {name for text in texts for name in re.findall(r"--match-set (\S+)", text) if not rules.find_set(name)}
+    sets = {name for text in texts for name in ipsets_in(text) if not rules.find_set(name)}
     if sets:
         yield f"These ipsets are unknown without the output of ipset save: {one_line(', '.join(sorted(sets)))}"
     if not texts and any(isinstance(table, NftTable) and name.partition(" ")[2] in _IPTABLES_TABLES
