@@ -108,6 +108,9 @@ def test_a_counter_of_other_traffic_is_not_named(cluster, rate):
 
 def test_a_link_on_which_ipv6_is_disabled(start_cluster):
     cluster = start_cluster(HOST_GW, count=2, ipv6=True)
+    # New links send IPv6 multicast for some seconds. It would raise the same counter, which then proves nothing.
+    cluster.run("outside", "sysctl -qw net.ipv6.conf.all.disable_ipv6=1; "
+                           "ip link set eth0-2 type bridge_slave mcast_flood off")
     cluster.run("node2", "ip link set eth0 address 02:00:00:00:00:12; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1")
     cluster.run("node1", "ip neigh replace 2001:db8:ff::12 dev eth0 lladdr 02:00:00:00:00:12")
     paths = follow(cluster, [Connection("2001:db8:1::20", "2001:db8:2::10", 8080)] * COPIES, ["2001:db8:2::10"])
