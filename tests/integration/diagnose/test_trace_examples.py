@@ -60,8 +60,8 @@ CASES = [source_range, no_local_endpoint, hairpin, wide_cidr, other_program, nft
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("prepare", "example"), zip(CASES, EXAMPLES, strict=True), ids=lambda one: getattr(
-    one, "__name__", ""))
+@pytest.mark.parametrize(("prepare", "example"), list(zip(CASES, EXAMPLES, strict=True)),
+                         ids=lambda one: getattr(one, "__name__", ""))
 def test_the_page_shows_what_the_command_prints(nft_agent: Agent, prepare: Callable[[Node], None],
                                                 example: list[str]) -> None:
     prepare(nft_agent.node)
