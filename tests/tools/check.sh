@@ -18,7 +18,7 @@ cd "$top"
 # shellcheck source=tests/tools/sections.sh
 . tests/tools/sections.sh
 work=$(mktemp -d)
-trap 'end_sections "$?"; rm -rf "$work"' EXIT
+trap 'end_sections "$?"; jobs -pr | xargs -r kill; rm -rf "$work"' EXIT
 
 if [ "$what" != lint ] && [ "$(id -u)" != 0 ]; then
     printf 'The tests and the demo create network namespaces with iptables rules, which requires root.\n' >&2
@@ -30,10 +30,11 @@ fi
 fast_checks() {
     section 'ruff: style and likely mistakes in Python files'
     ruff check --output-format concise .
-    section 'mypy: types in plugins/'
-    # Check the plugins by their names in the collection, which they use to import each other.
-    (cd "$VENV/collections" && MYPYPATH=. mypy --config-file "$top/pyproject.toml" --cache-dir "$top/.mypy_cache" \
-        -p ansible_collections.metal.nodenet.plugins)
+    # Each check uses one core, so the longest runs beside the others.
+    # It checks the plugins by their names in the collection, which they use to import each other.
+    (cd "$VENV/collections" && MYPYPATH=. exec mypy --config-file "$top/pyproject.toml" --cache-dir "$top/.mypy_cache" \
+        -p ansible_collections.metal.nodenet.plugins) >"$work/mypy" 2>&1 &
+    mypy_process=$!
     section 'vermin: code for nodes runs with Python 3.9'
     vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules playbooks/library \
         playbooks/molecule/containers/files/packets.py playbooks/molecule/containers/files/rules.py
@@ -43,6 +44,9 @@ fast_checks() {
     python tests/tools/role_docs.py --check
     python tests/tools/plugin_docs.py --check
     python tests/tools/findings_docs.py --check
+    section 'mypy: types in plugins/'
+    wait "$mypy_process" || { cat "$work/mypy"; exit 1; }
+    cat "$work/mypy"
 }
 
 slow_checks() {
