@@ -34,28 +34,23 @@ not_in_nav: |
 nav:
   - Contents: README.md
   - Start:
-      - Install: install.md
       - Tutorial: tutorial.md
       - Concepts: concepts.md
   - Write rules:
       - Modules: writing-rules.md
-      - Daily jobs: recipes.md
-      - Roles and variables: variables.md
+      - Roles and daily changes: review.md
       - Change window: runbook.md
+      - Plans and effects: plans.md
       - Preview manifests: preview.md
-      - When a change fails: failures.md
       - Test with Molecule: molecule.md
       - Run in CI: ci.md
       - Replace kube-proxy: follow.md
       - Switch to nftables: nftables.md
   - Diagnose:
       - Audit: audit.md
-      - Three outages: outages.md
       - Explain an outage: explain.md
-      - Real connections: connections.md
       - Saved files: files.md
-      - Without SSH: without-ssh.md
-      - Large fleets: fleets.md
+      - What an audit checks: checks.md
   - Reference:
       - Modules:
           - All modules and plugins: reference.md
@@ -72,25 +67,14 @@ nav:
           - persistence: roles/persistence/README.md
           - follow: roles/follow/README.md
       - Playbooks: playbooks.md
-      - Detection: detection.md
-      - Settings of Ansible: ansible.md
-      - Objects of the cluster: objects.md
-      - API access: api.md
-      - Plans and effects: plans.md
-      - Rollback: rollback.md
-      - Other programs: other-programs.md
-      - Rules in nftables mode: nftables-mode.md
-      - The service nodenet-follow: follow-service.md
       - Codes: findings.md
-      - Report formats: reports.md
-      - How rules are compared: comparison.md
-      - What else is checked: diagnosis.md
-      - Trace a packet: tracing.md
+      - Detection: detection.md
+      - Other programs: other-programs.md
+      - Set up the controller: controller.md
       - Limits: limits.md
-      - Supported versions: compatibility.md
+      - Versions and upgrades: versions.md
       - Security: security.md
       - Performance: performance.md
-      - Upgrades: upgrades.md
       - Changelog: CHANGELOG.md
   - Develop:
       - Contributing: CONTRIBUTING.md

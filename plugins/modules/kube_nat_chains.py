@@ -114,7 +114,7 @@ options:
   layout:
     description:
       - The kube-proxy version whose rules the module creates. It can be written as C(kubectl get nodes) shows it, such
-        as V(v1.30.2+k3s1). C(docs/compatibility.md) lists the supported versions.
+        as V(v1.30.2+k3s1). C(docs/versions.md) lists the supported versions.
       - A minor version stands for its newest patch release. V(1.33.0-5) stands for 1.33.0 to 1.33.5, which have other
         base chains in nftables mode.
       - With V(auto), the module detects it. If neither the node nor the cluster shows the version, it is the

@@ -56,7 +56,7 @@ def test_the_installation_and_the_task_of_the_readme(lab):
 
 
 def test_the_other_ways_to_install(lab):
-    text = (readme.TOP / "docs/install.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
+    text = (readme.TOP / "docs/tutorial.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
     lab.exec("ctl", "sh", "-ec", f"git init -q --bare -b main repository; git -C repository fetch -q --update-shallow "
                                  f"--depth=1 {readme.TOP} HEAD:main")
     text = text.replace("URL", f"file://{HOME}/repository")
@@ -69,24 +69,23 @@ def test_the_other_ways_to_install(lab):
 
 
 def test_debugging_on_a_node(lab):
-    output = lab.exec("ctl", "bash", "-c", line_of("docs/maintaining.md", "ANSIBLE_KEEP_REMOTE_FILES"))
+    output = lab.exec("ctl", "bash", "-c", line_of("MAINTAINING.md", "ANSIBLE_KEEP_REMOTE_FILES"))
     folder = re.search(r"(/[\w./-]+)/AnsiballZ_node_audit.py", output)[1]
-    commands = re.findall(r"(?m)^python3 AnsiballZ.*", (readme.TOP / "docs/maintaining.md").read_text(encoding="utf-8"))
+    commands = re.findall(r"(?m)^python3 AnsiballZ.*", (readme.TOP / "MAINTAINING.md").read_text(encoding="utf-8"))
     repeated, exploded, executed = (lab.exec("node1", "env", "-C", folder, *command.split()) for command in commands)
     assert '"response"' in repeated and "debug_dir" in exploded and '"response"' in executed
 
 
 def test_the_page_on_audits(lab):
-    [whole], [connected] = run_page(lab, "audit.md"), run_page(lab, "connections.md")
-    first, second, merged = run_page(lab, "fleets.md")
-    forked = run_line(lab, line_of("docs/fleets.md", "--forks 50")).ok().stdout
+    whole, connected, first, second, merged = run_page(lab, "audit.md")
+    forked = run_line(lab, line_of("docs/audit.md", "--forks 50")).ok().stdout
     assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, forked))
     assert "1 node: 1 ok" in first
     assert "2 nodes: 2 ok" in second
 
 
 def test_the_page_on_saved_files(lab):
-    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/objects.md").read_text(encoding="utf-8"))
+    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/writing-rules.md").read_text(encoding="utf-8"))
     lab.exec("ctl", "bash", "-c", export)
     assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_cluster_file="cluster.json").ok().stdout
     collected, _nothing, saved, _encrypted, planned = run_page(lab, "files.md")
@@ -105,10 +104,11 @@ def test_the_pages_on_outages(lab):
     [run] = commands_of(lab, "explain.md")
     lab.exec("node2", "sysctl", "net.ipv4.ip_forward=1")
     lab.exec("node2", "iptables", "-w", "-I", *drop)
-    audit, question, connected_audit = lines_of("docs/outages.md", "ansible-playbook")
+    audit, connected_audit = lines_of("docs/explain.md", "metal.nodenet.verify")
+    [question] = set(lines_of("docs/explain.md", "destination=default/web2"))
     assert question == line_of("README.md", "metal.nodenet.explain --user")
     audited, explained = run_line(lab, audit), run_line(lab, question)
-    lab.exec("node2", "bash", "-c", line_of("docs/outages.md", "iptables -D"))
+    lab.exec("node2", "bash", "-c", line_of("docs/explain.md", "iptables -D"))
     repaired = run_line(lab, question)
     lab.kubectl("-n", "shop", "delete", "pod", "cart", "--force")
     run.failed("Not always.", "33.3 % of the connections fail", "node2: requests are lost", "(forwarding-off)")
@@ -124,7 +124,7 @@ def test_the_page_on_outages_restarts_flannel_on_one_node(lab):
         # No kubelet is there to confirm the end of a grace period.
         spec = json.dumps({"spec": {"nodeName": node, "terminationGracePeriodSeconds": 0}})
         lab.kubectl("-n", "kube-flannel", "run", f"on-{node}", "--image=none", "-l", "app=flannel", "--overrides", spec)
-    lab.exec("ctl", "bash", "-c", line_of("docs/outages.md", "delete pod"))
+    lab.exec("ctl", "bash", "-c", line_of("docs/explain.md", "delete pod"))
     assert lab.kubectl("-n", "kube-flannel", "delete", "pod", "--all", "-o", "name").split() == ["pod/on-node2"]
 
 

@@ -30,7 +30,7 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/unit/felix/*  tests/unit/kube_proxy/*  tests/unit/netfilter/*  tests/unit/connection/*
         tests/unit/support/*  tests/unit/test_localnet.py  tests/unit/test_option_table.py
         tests/unit/plugin_utils/test_packages.py  tests/fuzz/test_objects.py  tests/fuzz/test_real_tools.py
-        tests/fuzz/test_saves.py  docs/writing-rules.md  docs/variables.md
+        tests/fuzz/test_saves.py  docs/writing-rules.md  docs/review.md
     """),
     (("change",), """
         plugins/plugin_utils/change/*  plugins/module_utils/agent/commit_confirm/*  plugins/*/change_step.py
@@ -61,7 +61,7 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/unit/plugin_utils/test_explain_question.py  tests/unit/plugin_utils/test_pod_access.py
         tests/unit/plugin_utils/test_saved_forms.py  tests/unit/plugin_utils/test_workloads.py
         tests/unit/plugin_utils/report/test_across.py  tests/unit/plugin_utils/report/test_audit.py
-        tests/unit/plugin_utils/report/test_readiness.py  docs/tracing.md  docs/files.md
+        tests/unit/plugin_utils/report/test_readiness.py  docs/explain.md  docs/files.md
     """),
     (("follow", "diagnose"), "tests/upgrade/test_follow_and_audit.py"),
     (("change", "diagnose"), """

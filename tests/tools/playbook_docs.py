@@ -31,7 +31,7 @@ def playbooks_page() -> str:
     """Return the text of docs/playbooks.md."""
     parts = ["# Playbooks", "The playbooks of the collection and their variables.",
              "Set a variable in the inventory, or with `-e`. `nodenet_hosts` works [only with `-e` or in the `vars` of "
-             "`import_playbook`](ansible.md#hosts)."]
+             "`import_playbook`](controller.md#hosts)."]
     for name in PLAYBOOKS:
         lines = (TOP / f"playbooks/{name}.yml").read_text(encoding="utf-8").splitlines()[1:]
         comment = "\n".join(line[2:] for line in takewhile(lambda line: line.startswith("#"), lines))

@@ -20,8 +20,47 @@ from mkdocs.structure.files import File, Files
 TOP = Path(__file__).resolve().parents[2]
 #: The path in the site for each page of the checkout that is outside of docs/.
 OUTSIDE = {"CONTRIBUTING.md": "CONTRIBUTING.md", "CHANGELOG.md": "CHANGELOG.md", "molecule/README.md": "scenarios.md",
+           "ARCHITECTURE.md": "architecture.md", "DESIGN-NOTES.md": "design-notes.md",
+           "MAINTAINING.md": "maintaining.md",
            **{path.relative_to(TOP).as_posix(): path.relative_to(TOP).as_posix()
               for path in sorted(TOP.glob("roles/*/README.md"))}}
+#: The present place of each former page of the site, and of each of its sections that is now on another page.
+MOVED = {
+    "ansible.md": "controller.md#settings-of-ansible",
+    "api.md": "controller.md#reach-the-api-server",
+    "comparison.md": "checks.md#how-rules-are-compared",
+    "compatibility.md": "versions.md#supported-versions",
+    "connections.md": "audit.md#real-connections",
+    "diagnosis.md": "checks.md#what-else-an-audit-checks",
+    "failures.md": "runbook.md#when-a-change-fails",
+    "fleets.md": "audit.md#large-fleets",
+    "fleets.md#the-time-of-an-apply": "runbook.md#the-time-of-an-apply",
+    "fleets.md#an-apply-in-slices": "runbook.md#an-apply-in-slices",
+    "follow-service.md": "follow.md#the-service-nodenet-follow",
+    "follow-service.md#health-and-metrics": "roles/follow/README.md#health-and-metrics",
+    "install.md": "tutorial.md#install",
+    "nftables-mode.md": "nftables.md#rules-in-nftables-mode",
+    "objects.md": "writing-rules.md#objects-of-the-cluster",
+    "objects.md#calicos-api-groups": "controller.md#calicos-api-groups",
+    "outages.md": "explain.md#three-outages",
+    "recipes.md": "review.md#daily-jobs",
+    "reports.md": "ci.md#report-formats",
+    "rollback.md": "runbook.md#roll-back-or-remove",
+    "tracing.md": "explain.md#trace-a-packet-on-one-node",
+    "upgrades.md": "versions.md#upgrades",
+    "variables.md": "review.md",
+    "without-ssh.md": "audit.md#clusters-without-ssh",
+}
+#: A link to a section keeps its anchor, unless the section has moved elsewhere. Without scripts, the page refreshes.
+_REDIRECT = """<!DOCTYPE html>
+<html lang="en"><head><meta charset="utf-8"><title>This page has moved</title>
+<script>
+const places = {places};
+location.replace(places[location.hash] || places[""].split("#")[0] + location.hash);
+</script>
+<noscript><meta http-equiv="refresh" content="0; url={url}"></noscript>
+</head><body><a href="{url}">This page has moved.</a></body></html>
+"""
 _LINK = re.compile(r"\[(?P<text>[^\]]*)\]\((?P<path>[\w./-]+)(?P<anchor>#[\w-]+)?\)")
 _ITEM = re.compile(r"(?:[-*]|\d+\.) ")
 _VERBATIM = re.compile(r"<!--.*?-->|<code\b.*?</code>", re.DOTALL)
@@ -54,6 +93,28 @@ def on_page_content(html: str, page: Any, **_others: Any) -> None:
 
 
 def on_post_build(config: Any) -> None:
+    """Add the redirects, and improve the search."""
+    _write_redirects(config)
+    _name_pages_in_search(config)
+
+
+def _write_redirects(config: Any) -> None:
+    """Write a page at each former address that leads to the present one."""
+    def site_file(name: str) -> File:
+        return File(name, None, config.site_dir, config.use_directory_urls)
+
+    pages: dict[str, dict[str, str]] = {}
+    for former, present in MOVED.items():
+        (old_page, *old_anchor), (new_page, *new_anchor) = former.partition("#"), present.partition("#")
+        url = site_file(new_page).url_relative_to(site_file(old_page)) + "".join(new_anchor)
+        pages.setdefault(old_page, {})["".join(old_anchor)] = url
+    for old_page, places in pages.items():
+        path = Path(site_file(old_page).abs_dest_path)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(_REDIRECT.format(places=json.dumps(places), url=places[""]), encoding="utf-8")
+
+
+def _name_pages_in_search(config: Any) -> None:
     """Put the title of its page before each result of the search, because many pages have the same headings."""
     path = Path(config.site_dir) / "search/search_index.json"
     index = json.loads(path.read_text(encoding="utf-8"))

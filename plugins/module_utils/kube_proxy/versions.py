@@ -5,7 +5,7 @@
 
 The module option ``layout`` selects an entry by its name. A minor version stands for its newest patch release. Earlier
 patch releases with other rules have an entry such as ``1.33.0-5``. Each entry states only what its version changed.
-``docs/compatibility.md`` says which versions were compared with recordings.
+``docs/versions.md`` says which versions were compared with recordings.
 
 That all other patch releases write the rules of their minor version is known from source code and changelog up to
 1.24.17, 1.25.16, 1.26.15, 1.27.16, 1.28.15, 1.29.15, 1.30.14, 1.31.14, 1.32.13, 1.33.13, 1.34.4, 1.35.12, 1.36.8 and

@@ -21,7 +21,7 @@ argument_specs:
             The Calico modules need C(nodes,felixconfigurations,clusterinformations).
             Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for M(metal.nodenet.floating_ip),
             and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
-            C(docs/objects.md).
+            C(docs/writing-rules.md).
           - A file can contain several documents, such as JSON lines. It can also
             be the output of C(kubectl get --watch), of which only the last state
             of each object counts. Deleted objects are recognised only with the
@@ -123,7 +123,7 @@ argument_specs:
       kube_nat_layout:
         description:
           - The kube-proxy version whose rules the module creates. It can be written
-            as C(kubectl get nodes) shows it, such as V(v1.30.2+k3s1). C(docs/compatibility.md)
+            as C(kubectl get nodes) shows it, such as V(v1.30.2+k3s1). C(docs/versions.md)
             lists the supported versions.
           - A minor version stands for its newest patch release. V(1.33.0-5) stands
             for 1.33.0 to 1.33.5, which have other base chains in nftables mode.

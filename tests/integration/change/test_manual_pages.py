@@ -16,7 +16,7 @@ from support.manual_page import blocks_of, matches, with_outputs, wrong_outputs
 
 PAGES = [
     "preview.md",
-    "recipes.md",
+    "review.md",
     "tutorial.md",
 ]
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The playbooks of docs/writing-rules.md and docs/variables.md run as written, and packets do what the pages say."""
+"""The playbooks of docs/writing-rules.md and docs/review.md run as written, and packets do what the pages say."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from support.traffic import REFUSED, Reply, replying_server, request, run_server
 
 pytestmark = pytest.mark.slow
 
-_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("writing-rules.md", "variables.md"))
+_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("writing-rules.md", "review.md"))
 _BLOCKS = re.findall(r"```yaml\n(- .*?)```", _PAGES, re.DOTALL)
 INLINE, FROM_FILE, SINGLE, ROLE, REMOVE = (yaml.safe_load(block)[0] for block in _BLOCKS)
 

@@ -32,7 +32,7 @@ _code = re.compile(r"`([^`\n]+)`").findall
 #: Top-level directories. A word that starts with one of them is a path.
 _FOLDERS = ("changelogs/", "docs/", "meta/", "molecule/", "playbooks/", "plugins/", "roles/", "tests/", ".ci/")
 _CHANGELOG_AREAS = ("Change windows", "Diagnosis", "Follow", "General", "Input", "Modules", "Molecule", "Roles")
-_ABOUT_CODE = ("architecture.md", "design-notes.md", "maintaining.md", "CONTRIBUTING.md")
+_ABOUT_CODE = ("ARCHITECTURE.md", "DESIGN-NOTES.md", "MAINTAINING.md", "CONTRIBUTING.md")
 #: Paths in documents about the code can be relative to one of these directories.
 _INSIDE = ("", "plugins/", "plugins/module_utils/")
 _path = re.compile(r"[\w.-]+(?:/[\w.-]+)*/?").fullmatch
@@ -107,7 +107,7 @@ def test_messages_in_the_manual_exist() -> None:
     # Join Python texts that continue on the next line, then ignore line breaks.
     code = " ".join(re.sub(r'"\s*\n\s*f?"', "", _text(path)) for path in sources)
     code = re.sub(r"\s+", " ", code)
-    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/failures.md").partition("## Messages")[2], re.MULTILINE)
+    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/runbook.md").partition("## Messages")[2], re.MULTILINE)
     messages = [message for row in rows for message in _code(row)]
     assert messages
     for message in messages:
@@ -142,7 +142,7 @@ def test_each_variable_of_the_playbooks_has_a_row() -> None:
 
 
 def test_the_layout_of_the_architecture_has_all_packages() -> None:
-    layout = _text(_TOP / "docs/architecture.md").partition("## Layout")[2].split("```")[1]
+    layout = _text(_TOP / "ARCHITECTURE.md").partition("## Layout")[2].split("```")[1]
     packages = {path.parent.name for path in _TOP.glob("plugins/*_utils/*/**/__init__.py")}
     listed = {name for line in layout.splitlines() if line.startswith(" ")
               for name in re.findall(r"(\w+)/", re.match(r"(?: +\w+/)*", line)[0])}
@@ -150,7 +150,7 @@ def test_the_layout_of_the_architecture_has_all_packages() -> None:
 
 
 def test_the_installation_is_that_of_the_readme() -> None:
-    assert _text(_TOP / "docs/install.md").partition("```sh\n")[2].partition("```")[0] in _text(_TOP / "README.md")
+    assert _text(_TOP / "docs/tutorial.md").partition("```sh\n")[2].partition("```")[0] in _text(_TOP / "README.md")
 
 
 def test_each_entry_of_the_changelog_begins_with_its_area() -> None:

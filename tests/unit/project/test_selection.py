@@ -81,7 +81,7 @@ def _tests_of_guarantees() -> Iterator[tuple[int, str, str]]:
 
 
 def test_each_guarantee_has_a_fast_test_that_contributors_can_find() -> None:
-    design = (TOP / "docs/architecture.md").read_text(encoding="utf-8").partition("\n## ")[0]
+    design = (TOP / "ARCHITECTURE.md").read_text(encoding="utf-8").partition("\n## ")[0]
     guarantees = {int(number) for number in re.findall(r"^(\d+)\. \*\*", design, re.MULTILINE)}
     rows = re.findall(r"^\| (\d+)\. .* \| `(\S+)` \| `(test_\w+)` \|$",
                       (TOP / "CONTRIBUTING.md").read_text(encoding="utf-8"), re.MULTILINE)
