@@ -1206,6 +1206,21 @@ releases:
   0.5.0:
     changes:
       breaking_changes:
+        - All - Step 1. If the collection writes Calico's rules, run ``calico_host_ips``
+          or the role ``calico_nat`` before you start Felix again. The ipset in
+          calico/node cannot read the sets of revision 6 that an earlier release may
+          have left. The entry on ``calico_host_ips`` below has the details.
+        - All - Step 2. In a CI job that previews manifests, replace ``dropped`` and
+          ``rejected`` in ``nodenet_refuse`` by ``losses``. Until then, the job misses
+          losses, such as a deleted Service.
+        - All - Step 3. Check the variables and options that are null, ``[]`` or an
+          empty text, or that use an undefined variable. The entries for Modules and
+          Roles below say which of them have a new meaning, or are now errors.
+        - All - Step 4. In your kubeconfig, write ``insecure-skip-tls-verify`` and
+          ``provideClusterInfo`` as ``true`` or ``false``, without quotes.
+        - All - Step 5. Do not give ``apply`` less protection than ``plan`` has had, and
+          review the first plan. The other entries of this guide describe changed
+          results, and what to do if one concerns you.
         - Change windows (preview) - a file that a ``kustomization.yaml`` lists as
           a patch is an error. Preview the output of ``kustomize build``.
         - Change windows (preview) - a manifest that loses connections with only one
@@ -1442,8 +1457,8 @@ releases:
           with one of them skipped the removal of both roles' rules.
       minor_changes:
         - Change windows (preview) - ``nodenet_proposed_base`` names the manifests
-          before the change. They are the previous manifests of the merge, objects
-          that the head lacks are deleted, and equal ones are left out.
+          before the change. Fields and objects that only this base has are removed,
+          and equal objects are left out.
         - Change windows (preview) - ``nodenet_proposed_namespace`` is the namespace
           of manifests that name none. Without it, a Service of the same name in another
           namespace is named.

@@ -7,8 +7,13 @@ nodes:
   vars:
     # kubectl get nodes,services,endpointslices,ippools,bgpconfigurations,felixconfigurations,clusterinformations,pods \
     #   -A -o yaml >cluster.yml
-    nodenet_cluster_file: cluster.yml
-    # Or read the cluster from its API instead:
+    # The role node and all playbooks read this file.
+    node_cluster: cluster.yml
+    # The playbooks refuse an export that is empty, has lost many Services, or has networks that overlap.
+    nodenet_allow_empty: false
+    nodenet_max_service_loss_percent: 20
+    nodenet_overlaps: fail
+    # The playbooks can read the cluster from its API instead. For that, replace node_cluster by:
     # nodenet_cluster_api:
     #   kubeconfig: ~/.kube/config
   hosts:

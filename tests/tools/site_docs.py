@@ -108,6 +108,9 @@ def _write_redirects(config: Any) -> None:
         (old_page, *old_anchor), (new_page, *new_anchor) = former.partition("#"), present.partition("#")
         url = site_file(new_page).url_relative_to(site_file(old_page)) + "".join(new_anchor)
         pages.setdefault(old_page, {})["".join(old_anchor)] = url
+        html = Path(site_file(new_page).abs_dest_path).read_text(encoding="utf-8")
+        if new_anchor[1] and f'id="{new_anchor[1]}"' not in html:
+            _log.warning("%s has moved to %s, which does not exist", former, present)
     for old_page, places in pages.items():
         path = Path(site_file(old_page).abs_dest_path)
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -114,9 +114,9 @@ argument_specs:
         default: 5000
       node_refuse: &node_refuse
         description:
-          - Effects on new connections that a run must not have, such as C([dropped, rejected]). If the plan of a module
-            has one of them, it fails before it writes. The documentation of M(metal.nodenet.kube_nat_chains) lists all
-            effects. C(losses) refuses the losses in the summary of all modules and hosts instead. The playbook apply
+          - Effects on new connections that a run must not have, such as C([losses]). That value refuses the losses
+            in the summary of all modules and hosts. If the plan of a module has another listed effect, it fails before
+            it writes. The documentation of M(metal.nodenet.kube_nat_chains) lists all effects. The playbook apply
             adds the effects in C(nodenet_refuse).
         type: list
         elements: str
