@@ -1538,3 +1538,9 @@ releases:
       - unknown-options.yml
       - upkeep.yml
     release_date: '2026-12-30'
+  0.6.0:
+    changes:
+      release_summary: A lost value or a newer tool never takes rules away.
+    fragments:
+      - 0.6.0.yml
+    release_date: '2026-12-31'
