@@ -149,6 +149,9 @@ def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> None:
         changes.write_own_file(modules_file, _MODULES_TEXT)
     elif _has_br_netfilter():
         return
+    elif changes.check_mode and not find_tool("modprobe"):
+        changes.notes.append("without modprobe, check mode cannot tell whether the kernel module br_netfilter is "
+                             "available. If it is, a real run loads it and sets its sysctls.")
     elif _can_load("br_netfilter"):
         changes.record("br_netfilter", "not loaded\n", "loaded\n")
         if not changes.check_mode:

@@ -25,8 +25,8 @@ from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import DesiredState
+from ..node_state.check_mode import CheckModeState
 from ..node_state.from_files import SavedState
-from ..node_state.from_kernel import KernelState
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..reconcile.assumed_state import AssumedState
@@ -72,7 +72,7 @@ def preview_this_node(request: PreviewRequest) -> dict[str, Any]:
     for params in request.modules.values():
         if params["saves"]:
             return preview(request, SavedState(params["saves"]))
-    node = KernelState(max(params["lock_timeout"] for params in request.modules.values()), read_only=True)
+    node = CheckModeState(max(params["lock_timeout"] for params in request.modules.values()), read_only=True)
     for name, params in request.modules.items():
         earlier = read_earlier_runs(StateDir(params["state_dir"]), name)
         node.facts[earlier_runs_fact(name)] = earlier.to_fact()

@@ -17,6 +17,7 @@ from ..cluster.input import with_one_file
 from ..finding import text_of
 from ..kube_proxy.unnamed_services import unnamed_removals
 from ..messages import printable
+from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
@@ -49,10 +50,15 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
         # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
         raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
-    context = RunContext(options, definition.tables)
+    future_node = None
+    if check_mode and options.state == "present" and not options.saves:
+        future_node = CheckModeState(options.lock_timeout, options.is_audit)
+    context = RunContext(options, definition.tables, future_node)
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)
+        if future_node and result.plans:
+            context.warnings += future_node.package_warnings(result.plans[0].name)
         if options.state == "absent" and params.get("services"):
             context.warnings += unnamed_removals(params["services"], result.plans)
     finally:

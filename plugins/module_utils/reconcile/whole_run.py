@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ..node_state.from_kernel import KernelState
+from ..node_state.check_mode import CheckModeState
 from ..node_state.state import NodeState
 from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.model.limits import MOST_DESTINATIONS
@@ -17,7 +17,7 @@ from .node_rules import nftables_tables, read_node_rules
 from .traffic import traffic_on
 
 
-class PlannedState(KernelState):
+class PlannedState(CheckModeState):
     """This node as it will be after some plans. Modules share chains, so each must plan on the result of the others."""
 
     def __init__(self) -> None:

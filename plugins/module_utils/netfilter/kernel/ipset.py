@@ -43,6 +43,11 @@ class Ipset:
     def __init__(self, path: str = "") -> None:
         self._path = path or find_tool("ipset")
 
+    @property
+    def is_installed(self) -> bool:
+        """Whether there is a command to run."""
+        return self._path is not None
+
     def read(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
         """Return those of the named sets that exist. Raises ``ToolError``.
 
