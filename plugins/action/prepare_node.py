@@ -73,6 +73,8 @@ class ActionModule(ActionBase):
         names = arguments.get("packages") or self._package_names(first[MISSING], variables)
         # A node that has everything may have no package repository.
         installed = self._install(names, variables) if names else {}
+        if installed.get("failed") and self._may_update_lists(variables):
+            installed = self._install_with_new_lists(names, installed, variables)
         if installed.get("failed"):
             return installed
         result = run_on_node(self, None, {**arguments, "install": False}, variables)
@@ -88,23 +90,56 @@ class ActionModule(ActionBase):
         return result
 
     def _package_names(self, missing: Mapping[str, list[str]], variables: dict[str, Any]) -> list[str]:
-        host = variables["inventory_hostname"]
-        setup = run_on_node(self, "ansible.builtin.setup",
-                            {"gather_subset": ["!all", "!min", "distribution", "platform"]}, variables)
-        if setup.get("failed"):
-            raise AnsibleActionFail(f"{host}: the distribution cannot be detected: {setup.get('msg')}")
+        facts = self._facts(variables, "distribution", "platform")
         try:
-            return package_names(setup["ansible_facts"], missing["required"], missing["optional"])
+            return package_names(facts, missing["required"], missing["optional"])
         except ValueError as error:
-            raise AnsibleActionFail(f"{host}: {error}") from None
+            raise AnsibleActionFail(f"{variables['inventory_hostname']}: {error}") from None
 
-    def _install(self, names: list[str], variables: dict[str, Any]) -> dict[str, Any]:
+    def _facts(self, variables: dict[str, Any], *subsets: str) -> dict[str, str]:
+        setup = run_on_node(self, "ansible.builtin.setup", {"gather_subset": ["!all", "!min", *subsets]}, variables)
+        if setup.get("failed"):
+            raise AnsibleActionFail(f"{variables['inventory_hostname']}: the distribution cannot be detected: "
+                                    f"{setup.get('msg')}")
+        return dict(setup["ansible_facts"])
+
+    def _may_update_lists(self, variables: dict[str, Any]) -> bool:
+        """Return whether the node uses apt, and the user has not decided about its lists.
+
+        dnf and zypper update theirs by themselves. With pacman, new lists need an upgrade of the whole system.
+        """
+        defaults = self._package_defaults()
+        if "update_cache" in defaults:
+            return False
+        manager = defaults.get("use", "auto")
+        if manager == "auto":
+            manager = (Variables.of_task(self, variables).get("ansible_package_use")
+                       or self._facts(variables, "pkg_mgr").get("ansible_pkg_mgr"))
+        return str(manager).rpartition(".")[2] == "apt"
+
+    def _install_with_new_lists(self, names: list[str], failure: Mapping[str, Any],
+                                variables: dict[str, Any]) -> dict[str, Any]:
+        """Try once more. Without lists apt finds no package, and with old ones it asks for files that are gone."""
+        if self._task.check_mode:
+            return {"changed": True, "warnings": [
+                f"{variables['inventory_hostname']}: apt cannot confirm that {', '.join(names)} can be installed: "
+                f"{str(failure.get('msg')).strip().rstrip('.')}. A real run updates the package lists and tries again"]}
+        result = self._install(names, variables, update_cache=True, cache_valid_time=0)
+        if result.get("failed"):
+            result["msg"] = f"{', '.join(names)} cannot be installed, also with apt-get update: {result.get('msg')}"
+        return result
+
+    def _package_defaults(self) -> dict[str, Any]:
+        arguments: dict[str, Any] = {}
+        for defaults in self._task.module_defaults or ():
+            arguments.update(evaluate(self._templar, defaults.get(PACKAGE_ACTION, {})))
+        return arguments
+
+    def _install(self, names: list[str], variables: dict[str, Any], **options: Any) -> dict[str, Any]:
         """Return the result of ``ansible.builtin.package``, which has its own time limit."""
         task, loaders = self._task.copy(), self._shared_loader_obj
-        task.action, task.args = PACKAGE_ACTION, {}
-        for defaults in self._task.module_defaults or ():
-            task.args.update(evaluate(self._templar, defaults.get(PACKAGE_ACTION, {})))
-        task.args.update(name=names, state="present")
+        task.action = PACKAGE_ACTION
+        task.args = {**self._package_defaults(), **options, "name": names, "state": "present"}
         with keeping_limit(self._connection):
             action = loaders.action_loader.get(task.action, task=task, connection=self._connection, loader=self._loader,
                                                play_context=self._play_context, templar=self._templar,
