@@ -1,6 +1,6 @@
 ---
 # Merges the results of several runs of verify.yml, such as the slices of a job, into one table and the files of
-# verify.yml. It connects to no node. See docs/audit.md.
+# verify.yml. It connects to no node. See docs/audit.md#an-audit-in-slices.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.merge_reports -e @stats-1.json -e @stats-2.json
 #

@@ -1,6 +1,6 @@
 ---
 # Undoes one run of apply.yml, confirmed or not. All nodes that it has changed return at once to their old
-# rules, with the endpoints of that time. See docs/runbook.md.
+# rules, with the endpoints of that time. See docs/runbook.md#roll-back-or-remove.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback
 #

@@ -44,7 +44,21 @@ options:
     type: dict
     suboptions:
       kubeconfig:
-        description: Path of a kubeconfig file, or its content.
+        description:
+          - Path of a kubeconfig file, or its content.
+          - >-
+            As in kubectl, a token, a password or a client certificate wins over a credential plugin.
+          - >-
+            A credential plugin runs again when its token or client certificate has expired, or when the server refuses
+            it. After a refusal, C(tokenFile) and the files of certificates are read again, too. Tasks have no terminal,
+            so a plugin cannot ask for a password. Log in with kubectl first.
+          - >-
+            With C(auth-provider: oidc), the collection renews an expired C(id-token), and writes the new tokens to your
+            kubeconfig, because many issuers accept a refresh token only once. As with kubectl, the file loses its
+            comments. If the kubeconfig is read-only or given as content, the run fails and leaves the refresh token
+            unused. The issuer needs C(https://) without redirects, and a certificate from C(idp-certificate-authority)
+            or else from the system's authorities. O(api.validate_certs) and O(api.proxy) do not apply to it, but
+            E(HTTPS_PROXY) does.
         type: raw
       context:
         description: Name of a context in the kubeconfig file.
@@ -52,8 +66,16 @@ options:
       host:
         description:
           - URL of the API server. It replaces that of the kubeconfig.
-          - With C(http://), O(api.api_key) and O(api.password) are sent in clear, with a warning. The credentials of a
-            kubeconfig are sent only over TLS.
+          - With C(http://), O(api.api_key) and O(api.password) are sent in clear, with a warning.
+          - >-
+            The credentials of a kubeconfig are sent only over TLS. With C(http://) in a kubeconfig, or in this option
+            with a kubeconfig, nothing of the kubeconfig's user is sent: no token, password or impersonation. No
+            credential plugin runs. A warning says so.
+          - >-
+            A URL without a scheme means C(https://) if you set O(api.api_key), O(api.password), a certificate or
+            C(validate_certs: false), and otherwise C(http://).
+          - >-
+            If C(https://) redirects to C(http://), nothing is sent there. The request fails.
         type: str
       api_key:
         description: Token for authentication.
@@ -77,8 +99,19 @@ options:
         description: Whether to verify the certificate of the API server. It is verified by default.
         type: bool
       proxy:
-        description: URL of an HTTP, HTTPS or SOCKS proxy. The default comes from the kubeconfig or from C(HTTPS_PROXY).
-          That variable is ignored for a server on a loopback address.
+        description:
+          - >-
+            URL of a proxy. A proxy can be C(http://), C(https://) or C(socks5://). For SOCKS, run C(pip install
+            PySocks).
+          - >-
+            The first of these selects the proxy, for reading the cluster and for commands in pods: this option, unless
+            the server is in E(NO_PROXY); C(proxy-url) in the kubeconfig; E(HTTPS_PROXY), unless the server has a
+            loopback address or is in E(NO_PROXY).
+          - >-
+            E(NO_PROXY) takes names, domains, addresses, networks and C(host:port). The option O(api.no_proxy) replaces
+            it, and applies to all three.
+          - >-
+            Nodes with the role C(follow) use no proxy.
         type: str
       no_proxy:
         description: Comma-separated list of hosts to connect to without the proxy.

@@ -23,7 +23,7 @@ PLAYBOOKS = ("prepare", "plan", "apply", "verify", "explain", "collect", "merge_
              "ipvs_cleanup", "rollback", "remove", "follow", "molecule_init", "demo")
 _TABLE = "the table in docs/playbooks.md"
 #: Paths, files, names with an underscore or of the collection, and options of commands.
-_NAME = re.compile(r"(?<![\w./-])(?:(?:docs|roles)/[\w/-]+\.md|[\w-]+\.(?:yml|json|html|md|xml|tar\.gz)\b"
+_NAME = re.compile(r"(?<![\w./-])(?:(?:docs|roles)/[\w/-]+\.md(?:#[\w-]+)?|[\w-]+\.(?:yml|json|html|md|xml|tar\.gz)\b"
                    r"|metal\.nodenet\.\w+|\.nodenet\b|[a-z]+(?:_[a-z]+)+|--[a-z]+|[a-z-]+-\*)")
 
 
@@ -71,7 +71,9 @@ def _marked(text: str) -> str:
 def _link_or_code(name: str) -> str:
     short = name.removeprefix("metal.nodenet.")
     if name.startswith(("docs/", "roles/")):
-        title = (TOP / name).read_text(encoding="utf-8").partition("\n")[0].removeprefix("# ")
+        page, _hash, anchor = name.partition("#")
+        headings = re.findall(r"(?m)^#+ (.+)", (TOP / page).read_text(encoding="utf-8"))
+        title = {heading.lower().replace(" ", "-"): heading for heading in headings}[anchor] if anchor else headings[0]
         return f"[{title}]({name.removeprefix('docs/') if name.startswith('docs/') else '../' + name})"
     if name.endswith(".yml") and name.removesuffix(".yml") in PLAYBOOKS:
         return f"[`{name.removesuffix('.yml')}`](#metalnodenet{name.removesuffix('.yml')})"

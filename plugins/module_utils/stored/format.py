@@ -45,7 +45,8 @@ class Format(NamedTuple):
     def read(self, stored: Any, path: str) -> Content:
         """Return the parsed file ``path`` in the current format, without the version. Raises ``StateError``."""
         if not isinstance(stored, dict):
-            raise StateError(f"{path} is damaged: it has no JSON object. Read docs/runbook.md before you remove it")
+            raise StateError(f"{path} is damaged: it has no JSON object. "
+                             "Read docs/runbook.md#events before you remove it")
         content = dict(stored)
         version = content.pop(self.key, 1)
         if isinstance(version, bool) or not isinstance(version, int) or version < 1:

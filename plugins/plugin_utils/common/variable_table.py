@@ -172,7 +172,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "explain": "the node whose node port is used, or at which packets from outside arrive"}),
     "nodenet_connect": PlaybookVariable("bool", "verify explain", {
         "verify": "whether pods also open real connections to a few other nodes, ask the cluster's DNS, and try "
-                  "full-sized packets. See docs/audit.md",
+                  "full-sized packets. See docs/audit.md#real-connections",
         "explain": "whether to open real connections from the source, and to follow their packets"},
         False, per_host=True),
     "nodenet_watch": PlaybookVariable("int", "explain", {
@@ -187,7 +187,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_access": PlaybookVariable("str", _READ_CLUSTER, {
         "plan": "with none, a preview reads no node. It uses the objects and the variables alone",
         "verify": "how to reach the nodes: inventory uses its connection, such as SSH. pod creates a privileged pod "
-                  "on each node, also with --check, and deletes it. See docs/audit.md",
+                  "on each node, also with --check, and deletes it. See docs/audit.md#clusters-without-ssh",
         "explain": "pod reads each node on the path through a pod, as in verify.yml"},
         "inventory", per_host=True, harmless="apply always uses the connection of the inventory"),
     "nodenet_pod_image": PlaybookVariable("str", _AUDITS, {"verify": "the image of these pods"},
@@ -203,7 +203,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "verify": "findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md"}),
     "nodenet_recheck_delay": PlaybookVariable("int", "verify collect", {
         "verify": "seconds that a node may need to apply a change of the cluster. With 0, nodes are compared with one "
-                  "state of the cluster. See docs/checks.md"}, 10, per_host=True),
+                  "state of the cluster. See docs/checks.md#a-cluster-that-changes"}, 10, per_host=True),
 
     # Files, and the other playbooks.
     "nodenet_dir": PlaybookVariable("path", f"{_READ_CLUSTER} merge_reports rollback demo", {
