@@ -16,18 +16,14 @@ from ansible.plugins.action import ActionBase
 from ..plugin_utils.change.armed_guards import noting_guard
 from ..plugin_utils.change.connection import failing_if_lost, reconnect
 from ..plugin_utils.common.arguments import given_arguments
-from ..plugin_utils.common.node.agent import execute_module, send_agent
+from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.option_variables import rewrite_messages
 from ..plugin_utils.common.settings import Variables, task_options
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
-    """Send the node agent if the module installs it, and run the module."""
-
-    TRANSFERS_FILES = True
-    #: See ``execute_module``. A task of the playbooks that runs several modules sets it.
-    shares_payload = False
+    """Run the module, and keep track of the guards that it arms."""
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
@@ -48,8 +44,8 @@ class ActionModule(ActionBase):
             if state == "armed":
                 arguments.setdefault("controller", _user_and_host())
             if state in ("armed", "present"):
-                arguments.update(send_agent(self, arguments))
-            run_module = partial(execute_module, self, arguments, task_vars, self.shares_payload)
+                arguments.update(agent_arguments())
+            run_module = partial(execute_module, self, arguments, task_vars)
             if module == "commit_guard":
                 host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
                 result = noting_guard(host, arguments, bool(self._task.check_mode), run_module)

@@ -15,6 +15,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
+from ..module_utils.commands.node_audit import pack
 from ..module_utils.diagnosis.cause import Cause
 from ..module_utils.diagnosis.check import tracebacks_to
 from ..module_utils.kube_proxy.arguments import ProxyParams
@@ -39,7 +40,6 @@ from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options,
 from ..plugin_utils.common.unloaded_variables import check_unloaded
 from ..plugin_utils.common.variable_values import check_playbook_values
 from ..plugin_utils.common.vault import use_vault_passwords
-from ..plugin_utils.diagnose.audit.audit_code import send_request
 from ..plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ..plugin_utils.diagnose.explain.api import read_objects
 from ..plugin_utils.diagnose.explain.follow import Follower
@@ -170,8 +170,7 @@ class ActionModule(ActionBase):
         if node in progress.requests:
             progress.results[node] = self._send(progress.requests.pop(node))
             return {}
-        result = send_request(state_request(progress.follower.question),
-                              lambda arguments: self._run_on_node("node_audit", **arguments))
+        result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question)))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,

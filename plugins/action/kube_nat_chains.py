@@ -47,9 +47,6 @@ class _Request(NamedTuple):
 class ActionModule(ActionBase):
     """Send the objects of the cluster to the node, and run the module there."""
 
-    TRANSFERS_FILES = True
-    #: See ``execute_module``. A task of the playbooks that runs several modules sets it.
-    shares_payload = False
     #: The arguments that the node has got.
     sent_arguments: dict[str, Any]
 
@@ -74,11 +71,10 @@ class ActionModule(ActionBase):
     def run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
         """Return the whole result of the module, with the names of the user's variables in its messages."""
         try:
-            # This creates a temporary directory on the node, so it fails if the node is unreachable.
             super().run(None, variables)
             request = self._request(options, variables, {})
             self.sent_arguments = request.arguments
-            result = execute_module(self, request.arguments, variables, self.shares_payload)
+            result = execute_module(self, request.arguments, variables)
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         if "ansible_loop_var" in variables and not result.get("failed"):

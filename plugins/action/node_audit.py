@@ -22,7 +22,15 @@ from ..module_utils.audit.audit import ModuleAudit
 from ..module_utils.cluster.file import read_file
 from ..module_utils.cluster.workloads import Workloads
 from ..module_utils.commands.arguments import ARGUMENTS
-from ..module_utils.commands.node_audit import TRACEBACKS, AuditRequest, AuditResponse, audit_node, decompress, unpack
+from ..module_utils.commands.node_audit import (
+    TRACEBACKS,
+    AuditRequest,
+    AuditResponse,
+    audit_node,
+    decompress,
+    pack,
+    unpack,
+)
 from ..module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ..module_utils.diagnosis.check import tracebacks_to
 from ..module_utils.diagnosis.summary import NODE
@@ -48,7 +56,6 @@ from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, 
 from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, audited_modules
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.vault import use_vault_passwords
-from ..plugin_utils.diagnose.audit.audit_code import send_request
 from ..plugin_utils.diagnose.audit.busy import audit_once, audit_with_changes
 from ..plugin_utils.diagnose.audit.collect import keep_node
 from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, services_digest
@@ -194,8 +201,7 @@ class ActionModule(ActionBase):
 
     def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""
-        result = send_request(request, partial(run_on_node, self, "metal.nodenet.node_audit",
-                                               variables=self._variables.raw))
+        result = run_on_node(self, "metal.nodenet.node_audit", {"request": pack(request)}, self._variables.raw)
         if result.get("failed"):
             raise ValueError(error_of(result))
         fields = unpack(result["response"])

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible.plugins.action.normal import ActionModule as NormalAction
+from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.common.node.python import run_on_node
 
 
-class ActionModule(NormalAction):
+class ActionModule(ActionBase):
     """Run the module with a Python that is new enough."""
+
+    _supports_async = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
-        if self._task.async_val:
-            # The result of a job comes too late to try another Python.
-            return dict(super().run(tmp, task_vars))
+        super().run(tmp, task_vars)
         return run_on_node(self, None, self._task.args, task_vars)

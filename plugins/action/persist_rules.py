@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin of ``persist_rules``. It calls a node once, unless the agent must be sent."""
+"""Action plugin of ``persist_rules``."""
 
 from __future__ import annotations
 
@@ -10,10 +10,9 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from ..module_utils.commands.persist_rules import NEEDS_AGENT, PersistOptions
+from ..module_utils.commands.persist_rules import PersistOptions
 from ..plugin_utils.change.connection import failing_if_lost
-from ..plugin_utils.common.node.agent import send_agent
-from ..plugin_utils.common.node.agent_archive import agent_archive
+from ..plugin_utils.common.node.agent import agent_arguments
 from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node
 from ..plugin_utils.common.node.role_task import checked_arguments, shown_result
 from ..plugin_utils.common.option_variables import replacing_options, rewrite_messages
@@ -22,7 +21,7 @@ from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
-    """Run the module. If it asks for the agent, send that and run it again."""
+    """Run the module with the variables of the roles."""
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
@@ -43,11 +42,9 @@ class ActionModule(ActionBase):
             except ValueError as error:
                 raise AnsibleActionFail(str(error)) from None
         if arguments["state"] == "present" and not arguments["only_units"]:
-            arguments["agent_sha256"] = agent_archive()[1]
+            arguments.update(agent_arguments())
         try:
             result = run_on_node(self, None, arguments, variables)
-            if result.get(NEEDS_AGENT):
-                result = run_on_node(self, None, {**arguments, **send_agent(self, arguments)}, variables)
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         result.pop(NEWER_PYTHON, None)

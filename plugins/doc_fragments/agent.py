@@ -20,7 +20,7 @@ options:
   agent:
     description:
       - Path on the node from which the node agent is installed.
-      - The module's action plugin sets this option. Do not set it in a task.
+      - The module's action plugin selects the archive from which the module runs. Do not set this option in a task.
     type: path
   agent_sha256:
     description:

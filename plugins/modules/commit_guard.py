@@ -233,7 +233,6 @@ status:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.commit_guard import GuardOptions, run
 from ..module_utils.commands.module_exit import exit_with
 

@@ -77,7 +77,6 @@ detail:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.connection_probe import ProbeOptions, probe_connection
 from ..module_utils.commands.module_exit import exit_with
 

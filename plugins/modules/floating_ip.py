@@ -293,7 +293,6 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.run_module import run_module
 from ..module_utils.felix.entries.task import with_single_entries
 from ..module_utils.felix.floating_ips.entries import FLOATING_IP_ENTRIES

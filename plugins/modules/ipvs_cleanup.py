@@ -53,7 +53,6 @@ kept_servers:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.ipvs_cleanup import clean_up_ipvs
 from ..module_utils.commands.module_exit import exit_with
 

@@ -114,7 +114,6 @@ detected:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.module_exit import WARNINGS, exit_with
 from ..module_utils.commands.nftables_readiness import check_readiness, readiness_arguments
 

@@ -122,7 +122,6 @@ installed:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.module_exit import exit_with
 from ..module_utils.commands.node_agent import NodeAgentOptions, run
 

@@ -53,7 +53,7 @@ options:
     default: 10
   request:
     description:
-      - The code and the data that the node needs for the comparison.
+      - The data that the node needs for the comparison.
       - The module's action plugin sets this option. Do not set it in a task.
     type: str
 attributes:
@@ -103,20 +103,10 @@ modules:
 
 import gc
 
-if __name__ == "__main__":
-    # Imports and audit create many small objects that stay, so garbage collection only costs time.
-    gc.disable()
-
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ..module_utils.packed_code import MissingCompression, import_from
-
-#: The option ``request`` has the packed code of these modules, the separator, and a packed ``AuditRequest``.
-PACKED_MODULES = ("commands.module_exit", "commands.node_audit")
-SEPARATOR = ":"
-#: The key of a result that asks for the code in another form.
-CANNOT_UNPACK = "cannot_unpack"
+from ..module_utils.commands.module_exit import exit_with
+from ..module_utils.commands.node_audit import respond
 
 
 def main() -> None:
@@ -130,12 +120,10 @@ def main() -> None:
         # It is too large for the node's log.
         "request": {"type": "str", "no_log": True},
     }, supports_check_mode=True)
-    code, _separator, request = module.params["request"].rpartition(SEPARATOR)
+    # An audit creates many small objects that stay, so garbage collection only costs time.
+    gc.disable()
     try:
-        module_exit, audit = import_from(code, *PACKED_MODULES)
-        module_exit.exit_with(module, lambda: {"response": audit.respond(request)})
-    except MissingCompression:
-        module.exit_json(**{CANNOT_UNPACK: True})
+        exit_with(module, lambda: {"response": respond(module.params["request"])})
     finally:
         # Python would collect all objects when it exits.
         gc.freeze()

@@ -87,7 +87,6 @@ RETURN = r"""
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ..module_utils.commands.module_exit import WARNINGS, exit_with
 from ..module_utils.commands.persist_rules import PersistOptions, run
 

@@ -3,9 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Run ``ansible``, ``ansible-playbook`` and ``ansible-inventory`` quickly.
 
-Most plays of the tests take less time than it takes to import Ansible and to pack a module. So a server process imports
-Ansible once. Each run is a fork of the server, and the runs share the packed modules. Modules start faster on the
-nodes because of ``site/sitecustomize.py``.
+Most plays of the tests take less time than it takes to import Ansible. So a server process imports Ansible once, and
+each run is a fork of the server. Python starts faster on the nodes because of ``site/sitecustomize.py``.
 """
 
 from __future__ import annotations
@@ -23,7 +22,6 @@ import tempfile
 import warnings
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 
 def run_ansible(program: str, *arguments: str, folder: Path | None = None,
@@ -65,7 +63,6 @@ def _serve() -> None:
     import ansible.cli.adhoc
     import ansible.cli.inventory
     import ansible.cli.playbook  # noqa: F401
-    from ansible import constants
     from ansible.plugins.loader import init_plugin_loader
 
     # Ansible does this again in each run, but finds the result of the second import.
@@ -73,7 +70,6 @@ def _serve() -> None:
     import ansible_collections.ansible.builtin  # noqa: F401
 
     warnings.filterwarnings("ignore", "AnsibleCollectionFinder has already been configured")
-    Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").mkdir()
     _preload()
     for line in sys.stdin:
         child = os.fork()
@@ -117,10 +113,8 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment)
-    # A run has its own temporary directory, as usual, except for the packed modules in it.
-    shared: Any = constants.DEFAULT_LOCAL_TMP
-    own = constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(dir=Path(shared).parent)
-    os.symlink(Path(shared, "ansiballz_cache"), Path(own, "ansiballz_cache"))
+    # A run has its own temporary directory, as usual.
+    own = constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(dir=Path(constants.DEFAULT_LOCAL_TMP).parent)
     # The default is 0.001 seconds, which takes a noticeable part of the processor time.
     constants.DEFAULT_INTERNAL_POLL_INTERVAL = 0.01
     programs = {"ansible": AdHocCLI, "ansible-inventory": InventoryCLI, "ansible-playbook": PlaybookCLI}

@@ -35,7 +35,7 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
     (("change",), """
         plugins/plugin_utils/change/*  plugins/module_utils/agent/commit_confirm/*  plugins/*/change_step.py
         plugins/*/commit_guard.py  plugins/*/plan_report.py  plugins/inventory/*
-        playbooks/plan.yml  playbooks/apply.yml  playbooks/rollback.yml  playbooks/molecule*  playbooks/library/*
+        playbooks/plan.yml  playbooks/apply.yml  playbooks/rollback.yml  playbooks/molecule*
         tests/integration/change/*  tests/unit/agent/commit_confirm/*  tests/unit/plugin_utils/molecule/*
         tests/unit/plugin_utils/test_change.py  tests/unit/plugin_utils/test_losses.py
         tests/unit/plugin_utils/test_repository.py  tests/unit/plugin_utils/test_rollback_runs.py

@@ -36,7 +36,7 @@ fast_checks() {
         -p ansible_collections.metal.nodenet.plugins) >"$work/mypy" 2>&1 &
     mypy_process=$!
     section 'vermin: code for nodes runs with Python 3.9'
-    vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules playbooks/library \
+    vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules \
         playbooks/molecule/containers/files/packets.py playbooks/molecule/containers/files/rules.py
     section 'yamllint: style of YAML files'
     yamllint --strict .

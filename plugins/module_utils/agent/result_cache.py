@@ -18,7 +18,6 @@ import functools
 import hashlib
 import json
 import os
-import zipfile
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -108,10 +107,8 @@ class ResultCache:
 @functools.cache
 def _code_version() -> object:
     """Return a value that differs for each version of this code, which is in an archive or a folder."""
-    archive = getattr(globals().get("__loader__"), "archive", None)
-    if archive:
-        with zipfile.ZipFile(archive) as file:
-            return sorted((entry.filename, entry.CRC) for entry in file.infolist())
+    if sha256 := getattr(__spec__.loader, "sha256", None):
+        return sha256
     top = os.path.dirname(os.path.dirname(__file__))
     return sorted((entry.path, entry.stat().st_mtime_ns, entry.stat().st_size)
                   for folder, _folders, _files in os.walk(top) for entry in os.scandir(folder)

@@ -54,7 +54,7 @@ class GuardOptions(AgentOptions):
     def module_arguments(cls) -> dict[str, Any]:
         """Return the keyword arguments of ``AnsibleModule``."""
         return {"argument_spec": cls.argument_spec(),
-                "required_if": [("state", "armed", ("run_id", "agent", "agent_sha256")),
+                "required_if": [("state", "armed", ("run_id", "agent_sha256")),
                                 ("state", "confirmed", ("run_id",))]}
 
     @property

@@ -19,8 +19,6 @@ from .privileges import missing_privileges
 #: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
 #: get those of ``AnsibleModule.warn`` since ansible-core 2.22.
 WARNINGS = "nodenet_warnings"
-#: The option that tells ``playbooks/library/nodenet_module.py`` which module to run.
-MODULE_OPTION = "nodenet_module"
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:

@@ -47,7 +47,7 @@ class AgentOptions(OptionTable):
     """The options of modules that install the node agent. The doc fragment ``agent`` describes them."""
 
     state_dir: str = option("path", DEFAULT_PATH)
-    #: The agent that the action plugin has sent, and its hash. The states that install it require both.
+    #: The agent, by default the archive from which the module runs. The states that install it require its hash.
     agent: str = option("path")
     agent_sha256: str = option("str")
 
@@ -67,7 +67,7 @@ class NodeAgentOptions(AgentOptions):
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:
         """Return the keyword arguments of ``AnsibleModule``."""
-        return {"argument_spec": cls.argument_spec(), "required_if": [("state", "present", ("agent", "agent_sha256"))]}
+        return {"argument_spec": cls.argument_spec(), "required_if": [("state", "present", ("agent_sha256",))]}
 
 
 def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any]:
@@ -144,18 +144,17 @@ def is_installed(state_dir: StateDir, sha256: str) -> bool:
         return False
 
 
-def install(state_dir: StateDir, sent: str, sha256: str) -> str:
-    """Install the file ``sent``, unless it is installed. Return the path of this version. Needs the lock."""
+def install(state_dir: StateDir, sent: str | None, sha256: str) -> str:
+    """Install the file ``sent``, or else the running archive, unless it is installed. Needs the lock.
+
+    Returns the path of this version.
+    """
     path = state_dir.file(AGENT, sha256 + ".pyz")
     if is_installed(state_dir, sha256):
         return path
-    try:
-        with open(sent, "rb") as file:
-            data = file.read()
-    except OSError as error:
-        raise StateError(f"the node agent {sent} cannot be read: {error.strerror}") from None
+    data = _read_agent(sent)
     if hashlib.sha256(data).hexdigest() != sha256:
-        raise StateError(f"the node agent {sent} was damaged in transfer: its SHA-256 is not {sha256}")
+        raise StateError(f"the node agent {sent or 'in memory'} was damaged in transfer: its SHA-256 is not {sha256}")
     state_dir.create(AGENT)
     write_atomically(path, data, 0o700)
     temporary = state_dir.file(AGENT, ".new-link")
@@ -168,6 +167,16 @@ def install(state_dir: StateDir, sent: str, sha256: str) -> str:
         raise StateError(f"{agent_path(state_dir)} cannot be created: {error.strerror}") from None
     _remove_old_agents(state_dir, path)
     return path
+
+
+def _read_agent(path: str | None) -> bytes:
+    if not path:
+        return bytes(__spec__.loader.data)  # type: ignore[union-attr]
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except OSError as error:
+        raise StateError(f"the node agent {path} cannot be read: {error.strerror}") from None
 
 
 def _remove_old_agents(state_dir: StateDir, newest: str) -> None:

@@ -21,8 +21,6 @@ from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTOR
 from ..system.units import SystemdUnits, service_manager
 from . import node_agent
 
-#: The key of a result that asks the action plugin to send the agent. The module has then changed nothing.
-NEEDS_AGENT = "needs_agent"
 #: The timer comes first: it could start its service again.
 _HEALING = (HEAL_TIMER, HEAL_SERVICE)
 _AGENT_CHANGES = {"present": "the node agent of this version is installed",
@@ -52,8 +50,6 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
     has_units = options.units == "always" or (options.units == "auto" and service_manager() == "systemd")
     units = SystemdUnits(options.unit_dir, changes) if has_units else None
     if options.state == "present":
-        if _must_be_sent(options):
-            return {"changed": False, NEEDS_AGENT: True}
         _install(options, units, changes, warn)
     elif options.state == "absent":
         # The agent is removed before the units: if its removal fails, the node still heals.
@@ -72,12 +68,6 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
         for name in units.installed([HEAL_TIMER, FOLLOW_SERVICE]):
             units.start(name)
     return changes.result(with_diff)
-
-
-def _must_be_sent(options: PersistOptions) -> bool:
-    if options.only_units or options.check_mode or options.agent:
-        return False
-    return not node_agent.is_installed(options.directory, options.agent_sha256)
 
 
 def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callable[[str], None]) -> dict[str, Any]:

@@ -101,7 +101,7 @@ class NodeModules:
         return self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the result of a command of ``nodenet_module.py`` that only reads the node."""
+        """Return the result of a command of ``commands/internal.py`` that only reads the node."""
         action = self._load(KUBE_PROXY, KUBE_PROXY, {})
         action._task.check_mode = True
         return self._outcome_of(run_shared, action, name, arguments, self._values)
@@ -139,9 +139,7 @@ class NodeModules:
         return options
 
     def _load(self, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
-        action = load_action(self._action, plugin, module, arguments, self._templar)
-        action.shares_payload = True
-        return action
+        return load_action(self._action, plugin, module, arguments, self._templar)
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:
         try:

@@ -24,7 +24,6 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     def run_module(options: Options) -> dict[str, Any]:
         modules = _modules_of_role(module, variables)
         is_alone = modules == [KUBE_PROXY]
-        action.shares_payload = not is_alone
         if not review.is_open:
             return dict(action.run_module(review.adjust(options), variables.raw))
         ahead = CheckedAhead(modules, lambda name: review.adjust(task_options(name, {}, assume_results(

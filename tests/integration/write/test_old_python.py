@@ -85,16 +85,6 @@ def test_verify_uses_a_newer_python_or_names_what_to_install(fleet: Fleet) -> No
     assert len((healthy / "commands").read_text().splitlines()) == 1
 
 
-def test_a_python_without_bz2_is_audited_in_a_second_run(fleet: Fleet) -> None:
-    python = fleet.folder / "python-without-bz2"
-    (fleet.folder / "sitecustomize.py").write_text("import sys\nsys.modules['_bz2'] = None\n")
-    python.write_text(f'#!/bin/sh\nPYTHONPATH={fleet.folder} exec {sys.executable} "$@"\n')
-    python.chmod(0o755)
-    folder = install(fleet, "node1", None, has_newer=True, interpreter=str(python))
-    fleet.playbook("verify", "--limit=node1", ansible_become=False).failed("Drift on: node1")
-    assert len((folder / "commands").read_text().splitlines()) == 2
-
-
 @pytest.mark.parametrize("version", RELEASES)
 def test_a_change_window_uses_the_newer_python_also_for_guard_and_agent(fleet: Fleet, version: str) -> None:
     folder, state = install(fleet, "node1", version, has_newer=True), fleet.state_dir("node1")

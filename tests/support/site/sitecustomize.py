@@ -39,9 +39,9 @@ def _compile_cached(path: str, source: bytes) -> CodeType:
 
 
 def _compile_packed(source, filename, *arguments, **options):
-    """Also cache the packed code of an audit, which is compiled from text."""
-    if isinstance(source, str) and "/nodenet/plugins/module_utils/" in str(filename) and options.get("dont_inherit"):
-        return _compile_cached(filename, source.encode())
+    """Also cache the code that a node does not keep: that of audits, and of the node agent."""
+    if str(filename).startswith("/dev/null/nodenet/") and "optimize" in options:
+        return _compile_cached(filename, source + f"\n# {filename}".encode())
     # Without dont_inherit, the code would get the __future__ import of this file.
     if len(arguments) < 3:
         options.setdefault("dont_inherit", True)

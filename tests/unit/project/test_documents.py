@@ -146,7 +146,7 @@ def test_the_layout_of_the_architecture_has_all_packages() -> None:
     packages = {path.parent.name for path in _TOP.glob("plugins/*_utils/*/**/__init__.py")}
     listed = {name for line in layout.splitlines() if line.startswith(" ")
               for name in re.findall(r"(\w+)/", re.match(r"(?: +\w+/)*", line)[0])}
-    assert listed - {"action_plugins", "callback_plugins", "lookup_plugins", "library"} == packages
+    assert listed - {"action_plugins", "callback_plugins", "lookup_plugins"} == packages
 
 
 def test_the_installation_is_that_of_the_readme() -> None:

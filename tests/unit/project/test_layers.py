@@ -31,7 +31,8 @@ _LAYERS = (
     ("state_dir", "trace"),
     ("stored", "node_state"),
     ("netfilter",),
-    ("finding", "messages", "memo", "option_table", "files", "_zip_import", "packed_code", "text_enum"),
+    ("kept_code",),
+    ("code_archive", "finding", "messages", "memo", "option_table", "files", "text_enum"),
 )
 #: The only import that points up: the table of Felix's options names the fields that snapshots keep.
 _EXCEPTION = ("kept_fields", _INSIDE + "felix.options.PARAMETERS")
@@ -106,9 +107,9 @@ def test_nodes_import_nothing_from_the_controller() -> None:
             assert not name.startswith(_PACKAGE) or name.startswith(_INSIDE), f"{path} imports {name}"
 
 
-def test_two_files_need_ansible() -> None:
+def test_three_files_need_ansible() -> None:
     found = {path.name for path in _UTILS.rglob("*.py") for name in _imports(path) if name.startswith("ansible.")}
-    assert found == {"run_module.py", "module_exit.py"}
+    assert found == {"run_module.py", "module_exit.py", "internal.py"}
 
 
 def test_one_file_starts_processes() -> None:

@@ -1,23 +1,27 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Builds the node agent: a Python zip application with the code in ``module_utils``."""
+"""Builds the archive of the code for nodes. Modules run from it, and as a zip application it is the node agent."""
 
 from __future__ import annotations
 
+import base64
 import functools
 import hashlib
 import io
 import json
 import os
 import zipfile
+import zlib
 from collections.abc import Iterator
 
-from ....module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
-from ..files import COLLECTION
+import ansible.constants as C
 
-_SOURCE = str(COLLECTION / "plugins/module_utils")
-_PACKAGES = ("ansible_collections", "metal", "nodenet", "plugins")
+from ....module_utils.code_archive import PACKAGE
+from ....module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
+from ..files import COLLECTION, once_per_run
+
+_PLUGINS = str(COLLECTION / "plugins")
 #: Operators start the agent with ``python3``, which may be older than the Python of the modules and units.
 _MAIN = b"""import os
 import sys
@@ -30,41 +34,60 @@ if sys.version_info < (3, 9):
                 os.execv(python, [python] + sys.argv)
     sys.exit("The node agent needs Python 3.9 or newer, but %s is %s" % (sys.executable, sys.version.split()[0]))
 
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import main
+from nodenet.module_utils.code_archive import CodeArchive
+
+with open(__loader__.archive, "rb") as file:
+    CodeArchive(file.read()).install()
+
+from nodenet.module_utils.commands.cli import main
 
 sys.exit(main())
 """
-#: The only files that import Ansible, which a node does not have.
-_EXCLUDED = (os.path.join("commands", "run_module.py"), os.path.join("commands", "module_exit.py"))
 _SHEBANG = b"#!/usr/bin/env python3\n"
 _EPOCH = (1980, 1, 1, 0, 0, 0)
 
 
 @functools.lru_cache(maxsize=1)
 def agent_archive() -> tuple[bytes, str]:
-    """Return the archive and its SHA-256. They depend only on the code: files are sorted and have no timestamps."""
+    """Return the archive and its SHA-256. They depend only on the code: files are sorted and have no timestamps.
+
+    The files are not compressed, because that is quicker, and the archive becomes smaller if it is compressed whole.
+    """
     out = io.BytesIO()
-    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+    with zipfile.ZipFile(out, "w") as archive:
         for name, data in sorted(_files()):
             entry = zipfile.ZipInfo(name, _EPOCH)
             entry.external_attr = 0o644 << 16
-            entry.compress_type = zipfile.ZIP_DEFLATED
             archive.writestr(entry, data)
     data = _SHEBANG + out.getvalue()
     return data, hashlib.sha256(data).hexdigest()
+
+
+def archive_sha256() -> str:
+    """Return the hash of the archive of this run. All its tasks use one archive, even if a file is edited meanwhile."""
+    return once_per_run(C.DEFAULT_LOCAL_TMP, "code hash", (), lambda _name: hashlib.sha256(_of_run()).hexdigest())
+
+
+def archive_as_text() -> str:
+    """Return the archive of this run in the form for the module ``run_code``."""
+    return once_per_run(C.DEFAULT_LOCAL_TMP, "code as text", (),
+                        lambda _name: base64.b64encode(zlib.compress(_of_run())).decode())
+
+
+def _of_run() -> bytes:
+    return once_per_run(C.DEFAULT_LOCAL_TMP, "code", (), lambda _name: agent_archive()[0])
 
 
 def _files() -> Iterator[tuple[str, bytes]]:
     """Yield the name in the archive and the content of each file."""
     yield "__main__.py", _MAIN
     yield AGENT_MANIFEST, json.dumps(AGENT_FORMATS).encode()
-    for depth in range(1, len(_PACKAGES) + 1):
-        yield "/".join((*_PACKAGES[:depth], "__init__.py")), b""
-    for folder, _folders, names in os.walk(_SOURCE):
-        for name in names:
-            path = os.path.join(folder, name)
-            relative = os.path.relpath(path, _SOURCE)
-            if name.endswith(".py") and relative not in _EXCLUDED:
-                with open(path, "rb") as file:
-                    yield "/".join((*_PACKAGES, "module_utils", *relative.split(os.sep))), file.read()
+    yield f"{PACKAGE}/__init__.py", b""
+    yield f"{PACKAGE}/modules/__init__.py", b""
+    for package in ("modules", "module_utils"):
+        for folder, _folders, names in os.walk(os.path.join(_PLUGINS, package)):
+            for name in names:
+                # Editors leave hidden files with the same suffix.
+                if name.endswith(".py") and not name.startswith("."):
+                    with open(os.path.join(folder, name), "rb") as file:
+                        yield f"{PACKAGE}{folder.removeprefix(_PLUGINS)}/{name}", file.read()

@@ -11,6 +11,7 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ....module_utils.commands.module_exit import WARNINGS
+from .code import OUR_MODULES, run_from_archive
 from .interpreters import NEEDED, Interpreters, read_interpreters, search_command
 
 #: The key of a result with the path of the newer Python, if the module has needed one.
@@ -24,9 +25,11 @@ def run_on_node(action: Any, module: str | None, arguments: Mapping[str, Any],
     """Return the result of a module; of the task's own if ``module`` is None. ``action``: the task's action plugin.
 
     The node is asked for its interpreters only if a module may have failed to start. The module runs again only if its
-    Python was too old, in which case it has ended during its imports (``module_utils/_zip_import.py``).
+    Python was too old, in which case it has ended during its imports (``modules/run_code.py``).
     """
     def run(task_vars: Mapping[str, Any] | None) -> dict[str, Any]:
+        if module is None or module.startswith(OUR_MODULES):
+            return run_from_archive(action, (module or action._task.action).rpartition(".")[2], arguments, task_vars)
         return dict(action._execute_module(module_name=module, module_args=dict(arguments), task_vars=task_vars))
 
     result = run(variables)
