@@ -8,6 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
@@ -28,7 +29,8 @@ class ActionModule(ActionBase):
         warn_about_unknown(task_vars or {})
         try:
             additions = find_additions(Path(self._task.args["dest"]), self._task.args["ci"],
-                                       job_variables(Variables.of_task(self, task_vars)))
+                                       job_variables(Variables.of_task(self, task_vars)),
+                                       Path(C.CONFIG_FILE) if C.CONFIG_FILE else None)
             if not self._task.check_mode:
                 additions.write()
         except (ValueError, OSError) as error:

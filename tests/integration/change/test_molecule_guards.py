@@ -82,6 +82,25 @@ def test_copying_keeps_changed_files(tmp_path):
         "settings.yml": "inventory: production\n"}
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("setting", ["./vendor", "~/nowhere:vendor ; a comment"])
+def test_the_scenario_finds_the_collection_where_ansible_cfg_says(tmp_path, setting):
+    """The repository is moved after the scenario was added, as by a clone."""
+    first, clone = tmp_path / "first", tmp_path / "clone"
+    write_files(first, {"ansible.cfg": f"[defaults]\ncollections_path = {setting}\n"})
+    (first / "vendor/ansible_collections/metal").mkdir(parents=True)
+    (first / "vendor/ansible_collections/metal/nodenet").symlink_to(TOP)
+    plain = {name: text for name, text in os.environ.items() if not name.startswith(("ANSIBLE_", "MOLECULE_"))}
+    plain.update(ANSIBLE_HOME=str(tmp_path / "home"), ANSIBLE_COLLECTIONS_SCAN_SYS_PATH="false")
+    for _attempt in range(2):
+        done = run(["ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init"], first, plain)
+        assert done.returncode == 0, done.stdout
+    first.rename(clone)
+    done = run(["molecule", "syntax", "-s", "nodenet"], clone, plain)
+    assert done.returncode == 0, done.stdout
+    assert "converge.yml" in done.stdout
+
+
 @pytest.fixture
 def production(tmp_path):
     with Production() as server:

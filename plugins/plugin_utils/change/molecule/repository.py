@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import configparser
 import glob
 import json
 import os
@@ -28,6 +29,9 @@ _CI_FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/noden
 _PREVIEW_FILES = {"github": ".github/workflows/nodenet-preview.yml", "gitlab": ".gitlab/nodenet-preview.yml"}
 #: The lines of the preview's templates that have its variables and the command that renders the manifests.
 _VARIABLES, _COMMAND = 'NODENET_VARIABLES: "{}"', 'NODENET_COMMAND: ""'
+#: The lines of molecule.yml below which Ansible's settings are.
+_MOLECULE_DEFAULTS = "  cfg:\n    defaults:\n"
+_PROJECT = "${MOLECULE_PROJECT_DIRECTORY}"
 #: The line of the templates that names the inventory.
 _INVENTORY = 'ANSIBLE_INVENTORY: "inventory.yml"'
 _IN_MERGE_REQUEST = '    - if: $CI_PIPELINE_SOURCE == "merge_request_event"\n'
@@ -83,19 +87,22 @@ class Additions:
             raise RepositoryError(f"{name} is not valid YAML: {yaml_problem(error)}") from None
 
 
-def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = None) -> Additions:
+def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = None,
+                   ansible_cfg: Path | None = None) -> Additions:
     """Return the scenario, and the files for a CI system, if any. Raises ``RepositoryError`` and ``OSError``.
 
-    ``preview``: the variables of a job that previews manifests, if there is to be one.
+    ``preview``: the variables of a job that previews manifests, if there is to be one. ``ansible_cfg``: the
+    configuration file that Ansible uses in ``top``, if any.
     """
     if preview and not ci:
         raise RepositoryError("a job that previews manifests needs a CI system. Set nodenet_ci to github or gitlab")
     if ci not in ("", None, *_CI_FILES):
         raise RepositoryError(f"nodenet_ci: {short_repr(ci)} is not one of {', '.join(_CI_FILES)}")
     additions = Additions(top)
+    defaults = _MOLECULE_DEFAULTS + _collections_setting(top, ansible_cfg)
     for template in sorted(filter(Path.is_file, (_TEMPLATES / "molecule").iterdir())):
         name = f"{_SCENARIO}/{template.name}"
-        if not additions.add(name, template.read_text(encoding="utf-8")):
+        if not additions.add(name, template.read_text(encoding="utf-8").replace(_MOLECULE_DEFAULTS, defaults)):
             additions.kept.append(name)
     if ci:
         _add_ci_files(additions, str(ci), preview)
@@ -106,6 +113,29 @@ def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = No
     if ci == "gitlab":
         _add_includes(additions, [_CI_FILES["gitlab"], *([_PREVIEW_FILES["gitlab"]] if preview else ())])
     return additions
+
+
+def _collections_setting(top: Path, ansible_cfg: Path | None) -> str:
+    """Return the lines of molecule.yml with the user's ``collections_path``. Molecule reads only its own ansible.cfg.
+
+    It keeps that file elsewhere, so relative paths begin at the repository, wherever that is checked out.
+    """
+    if ansible_cfg is None:
+        return ""
+    parser = configparser.ConfigParser(inline_comment_prefixes=(";",), interpolation=None)
+    parser.read(ansible_cfg, encoding="utf-8")
+    given = parser.get("defaults", "collections_path", fallback="") or parser.get(
+        "defaults", "collections_paths", fallback="")
+    paths = []
+    for path in filter(None, given.strip("\"'").replace("{{CWD}}", _PROJECT).split(os.pathsep)):
+        if path.startswith(("/", "~", "$")):
+            paths.append(path)
+        else:
+            paths.append(f"{_PROJECT}/{os.path.relpath(ansible_cfg.parent.resolve() / path, top.resolve())}")
+    if not paths:
+        return ""
+    return ("      # A copy of the setting in your ansible.cfg, which Molecule does not read.\n"
+            f"      collections_path: {json.dumps(os.pathsep.join(paths), ensure_ascii=False)}\n")
 
 
 def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Any] | None) -> None:
