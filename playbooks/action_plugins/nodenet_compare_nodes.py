@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_r
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of, results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
 
 #: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
 _COMPARED = HostNotes("compared")
@@ -50,7 +51,7 @@ class ActionModule(Step):
         if failure and failure.get("unreachable_node"):
             outcome = outcomes.UNREACHABLE
         _COMPARED.add(self.host, json.dumps([outcome, error_of(failure or {})]))
-        return {"skipped": bool(failure)}
+        return shown_as_skipped(bool(failure))
 
     def _judge_all(self, judges_losses: bool) -> dict[str, Any]:
         compared = _COMPARED.all()

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.kubespray imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.unverified_paths import (
     UnverifiedPathsByNode,
     unverified_paths_in,
@@ -39,7 +40,7 @@ class ActionModule(ActionBase):
         variables, name = Variables.of_task(self, task_vars), str(self._task.args.get("survey", ""))
         try:
             if not name and not variables.is_on("nodenet_connect"):
-                return {"changed": False, "skipped": True}
+                return {"changed": False, **shown_as_skipped()}
             files = SurveyFiles(name)
             with no_garbage_collection():
                 has_requests = files.advance() if name else _begin(files, variables, self._task.args)

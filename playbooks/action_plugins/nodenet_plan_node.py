@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
 
 
@@ -28,7 +29,7 @@ class ActionModule(Step):
     def step(self, cluster: str, results_dir: str, preview: str) -> dict[str, Any]:
         """Return a task as skipped if a module has failed. The report shows the error."""
         if preview:
-            return {"skipped": not preview_host(self, self.variables, preview, results_dir)}
+            return shown_as_skipped(not preview_host(self, self.variables, preview, results_dir))
         settings = WindowSettings.of_host(self.host)
         current_endpoints = settings.value("nodenet_current_endpoints")
         modules = NodeModules(self, self.variables, cluster)
@@ -41,4 +42,4 @@ class ActionModule(Step):
             note_pins(self.host, settings, {name: modules.options(name) for name in plan.results}, *plan)
         plan.record(results_dir, self.host, modules.refuses_losses)
         FINISHED.add(self.host)
-        return {"skipped": has_failed}
+        return shown_as_skipped(has_failed)

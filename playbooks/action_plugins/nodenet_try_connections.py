@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.store import SurveyFiles
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import use_pod
 
@@ -27,7 +28,7 @@ class ActionModule(ActionBase):
         host = str(variables.raw["inventory_hostname"])
         request = files.request_of(host)
         if not request:
-            return {"changed": False, "skipped": True}
+            return {"changed": False, **shown_as_skipped()}
         result: dict[str, Any] = {"failed": True, "msg": "nodenet_connect is off for this host"}
         try:
             if variables.is_on("nodenet_connect"):
@@ -37,4 +38,4 @@ class ActionModule(ActionBase):
         except (AnsibleError, ValueError) as error:
             result = {"failed": True, "msg": str(error)}
         files.respond(host, result.get("response", ""), one_line(error_of(result)))
-        return {"changed": False, "skipped": bool(result.get("failed"))}
+        return {"changed": False, **shown_as_skipped(bool(result.get("failed")))}

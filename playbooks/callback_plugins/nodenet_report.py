@@ -32,7 +32,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes impo
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.processes import kill_commands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult, masked
 
 DOCUMENTATION = r"""
 name: nodenet_report
@@ -82,11 +82,11 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Keep the report of this task, or record what it has changed."""
-        _host, task, content = TaskResult.of(result)
-        if output.REPORT in content:
-            self._report, self._snapshot = content[output.REPORT], None
-        elif self._has_report and task.action == "nodenet_read_cluster":
-            self._snapshot = dict(content)
+        ended = TaskResult.of(result)
+        if report := output.take_report():
+            self._report, self._snapshot = report, None
+        if self._has_report and ended.task.action == "nodenet_read_cluster":
+            self._snapshot = dict(ended.take_unmasked())
         else:
             self._record(result)
 
@@ -128,7 +128,8 @@ class CallbackModule(CallbackBase):
 
             snapshot, self._snapshot = self._snapshot, None
             try:
-                self._report = write_interrupted_report(snapshot)[output.REPORT]
+                write_interrupted_report(snapshot)
+                self._report = output.take_report()
             except (AnsibleError, OSError) as error:
                 self._display.warning(printable(f"the report of the finished nodes cannot be written: {error}"))
         if self._outcomes:
@@ -150,19 +151,20 @@ class CallbackModule(CallbackBase):
         self._report, self._outcomes, self._notes = "", None, []
 
     def _record(self, result: Any, failure: str = "") -> None:
-        host, task, content = TaskResult.of(result)
-        if task.action == "nodenet_start" and content.get("hosts"):
-            self._report, self._outcomes = "", Outcomes(content["hosts"], bool(task.check_mode))
+        host, task, content = ended = TaskResult.of(result)
+        # Names and outcomes must be exact. The messages stay as Ansible has masked them.
+        exact = ended.take_unmasked() if _is_step(task) else {}
+        if task.action == "nodenet_start" and exact.get("hosts"):
+            self._report, self._outcomes = "", Outcomes(exact["hosts"], bool(task.check_mode))
         if self._outcomes is None:
             return
-        if _is_step(task):
-            self._notes += content.get("notes", ())
-        if _is_step(task) and "outcome" in content:
-            self._outcomes.host_ended(host, Outcome(*content["outcome"]))
+        self._notes += map(masked, exact.get("notes", ()))
+        if "outcome" in exact:
+            self._outcomes.host_ended(host, Outcome(*exact["outcome"]))
         elif not task.run_once or failure == UNREACHABLE:
             self._outcomes.task_ended(host, content, failure)
         elif failure:
-            self._outcomes.run_stopped(content)
+            self._outcomes.run_stopped(exact if "outcomes" in exact else content)
 
 
 def _guard_lines() -> list[str]:

@@ -37,6 +37,7 @@ from ..plugin_utils.common.report.output import print_report
 from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
 from ..plugin_utils.common.selection.host_pattern import ignored_pattern
 from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, cluster_paths
+from ..plugin_utils.common.task_result import shown_as_skipped
 from ..plugin_utils.common.unloaded_variables import check_unloaded
 from ..plugin_utils.common.variable_values import check_playbook_values
 from ..plugin_utils.common.vault import use_vault_passwords
@@ -176,7 +177,7 @@ class ActionModule(ActionBase):
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,
                                              f"the node could not be read: {reason}",
                                              fix=(RUN_FAILED if has_pod else NODE_UNREACHABLE).fix)
-            return {"skipped": True, "msg": reason}
+            return {"msg": reason, **shown_as_skipped()}
         progress.responses[node] = result["response"]
         if progress.probes:
             progress.probes.on_node(progress.follower.question, node, self._send)
@@ -235,6 +236,7 @@ def _answer(progress: Progress) -> dict[str, Any]:
         page = os.path.join(progress.dest, "explain.html")
         write_private(page, render_answer(progress.follower.question, answer).encode())
         lines.append(f"Report:   {page}")
+    print_report(lines)
     return {"answer": answer.word.value, "reachable": answer.reachable, "not_checked": list(answer.unchecked),
-            "lines": lines, **print_report(lines),
+            "lines": lines,
             "findings": [{**finding.to_json(), "nodes": sorted(nodes)} for finding, nodes in answer.findings.items()]}

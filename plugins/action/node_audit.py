@@ -54,6 +54,7 @@ from ..plugin_utils.common.option_variables import rewrite_messages
 from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
 from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, audited_modules
+from ..plugin_utils.common.task_result import shown_as_skipped
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.vault import use_vault_passwords
 from ..plugin_utils.diagnose.audit.busy import audit_once, audit_with_changes
@@ -96,7 +97,7 @@ class ActionModule(ActionBase):
             if self._variables.is_on("nodenet_results_only"):
                 FINISHED.add(host)
                 # The report shows the rest. Ansible keeps the results of all hosts in one process.
-                return {"changed": False, "skipped": result["verdict"] == FAILED, "verdict": result["verdict"]}
+                return {"changed": False, "verdict": result["verdict"], **shown_as_skipped(result["verdict"] == FAILED)}
         return without_index(result)
 
     def _audit(self, arguments: dict[str, Any], host: str) -> dict[str, Any]:

@@ -59,6 +59,7 @@ test_short() (
     cd "$top/tests/integration"
     pytest -q -m 'not slow' change/test_fleet_apply.py change/test_fleet_stuck.py change/test_playbook_tags.py \
         diagnose/test_fleet_verify.py write/test_roles.py
+    pytest -q -m slow change/test_masked_secrets.py
 )
 
 test_sanity() (

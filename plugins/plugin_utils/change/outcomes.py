@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from ..common.report.host_ranges import compact_hosts
 from ..common.report.results import error_of
+from ..common.task_result import masked
 
 CHANGED = "changed"
 UNCHANGED = "unchanged"
@@ -80,8 +81,8 @@ class Outcomes:
         first, second = (min(_MAX_NODES_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1))
         indent, lines = first + second + 4, []
         for result, nodes, details in rows:
-            wrapped = textwrap.wrap(details, max(_MIN_DETAILS_WIDTH, columns - indent), break_long_words=False,
-                                    break_on_hyphens=False)
+            wrapped = textwrap.wrap(masked(details), max(_MIN_DETAILS_WIDTH, columns - indent),
+                                    break_long_words=False, break_on_hyphens=False)
             lines.append((f"{result:<{first}}  {nodes:<{second}}  " + f"\n{' ' * indent}".join(wrapped)).rstrip())
         counts = Counter(one.result for one, hosts in groups.items() for _host in hosts)
         total = "1 node" if len(self._outcomes) == 1 else f"{len(self._outcomes)} nodes"

@@ -26,6 +26,7 @@ from ..common.report.groups import read_result, read_results
 from ..common.report.output import show_report
 from ..common.report.results import Recorder, error_of, results_folder
 from ..common.settings import Options, Variables
+from ..common.task_result import shown_as_skipped
 from .checked_ahead import Checked
 from .decision import NodePlan
 from .losses import refuses_losses
@@ -66,7 +67,7 @@ class HostReview:
             notes.discard(self._host)
         # The first kind of play writes its own report. Results are stored under the name of the host.
         if self._variables.is_on("nodenet_results_only") or Path(self._host).name != self._host or self._host == "..":
-            return {"skipped": True}
+            return shown_as_skipped()
         shutil.rmtree(self._folder, ignore_errors=True)
         _STAGES.add(self._host, _CHECKS if self._is_check else _REHEARSES)
         if self._is_check:
@@ -111,7 +112,7 @@ class HostReview:
         """Record the joint effect of the modules, and the entries of the node. ``action``: the plugin of the task."""
         results = read_results(self._folder) if self.is_open and not _READY.get(self._host) else {}
         if not results:
-            return {"skipped": True}
+            return shown_as_skipped()
         is_gate, outlook = self._refuses_losses(), None
         # The entries and routes of an unchanged host matter for the changes of others.
         if results_folder(_CHANGES).exists() or any(result.get("changed") for result in results.values()):
@@ -129,7 +130,7 @@ class HostReview:
     def summarise(self) -> dict[str, Any]:
         """Print the summary, unless the task of another host has done that. Return ``refusal``, and the statistics."""
         if not self._is_check:
-            return {"skipped": True}
+            return shown_as_skipped()
         statistics = {}
         with results_folder("nodenet-review-lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)

@@ -17,6 +17,7 @@ from .report.diff import with_explained_diff
 from .report.pending import note_recorded
 from .report.results import UNREACHABLE, Recorder, without_index
 from .settings import CALICO_MODULES, Options, Variables, is_switched_on, task_options
+from .task_result import shown_as_skipped
 from .unknown_variables import warn_about_unknown
 from .variable_values import check_module_values
 
@@ -27,7 +28,7 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
     module = task.action.rpartition(".")[2]
     try:
         if not is_switched_on(module, variables):
-            return {"changed": False, "skipped": True, "skip_reason": "a variable has switched the module off"}
+            return {"changed": False, **shown_as_skipped(), "skip_reason": "a variable has switched the module off"}
         if variables.get("nodenet_role_options"):
             refuse_near_misses(variables)
             _check_later_modules(module, variables)
@@ -54,8 +55,8 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
     recorder.write(result)
     note_recorded(module, result, variables)
     # The task of a host that failed is shown as skipped. The report shows the error. Check mode changes nothing.
-    return {"changed": bool(result.get("changed")) and not task.check_mode, "skipped": bool(result.get("failed")),
-            "unreachable_node": "unreachable" in result}
+    return {"changed": bool(result.get("changed")) and not task.check_mode,
+            "unreachable_node": "unreachable" in result, **shown_as_skipped(bool(result.get("failed")))}
 
 
 def _check_later_modules(module: str, variables: Variables) -> None:

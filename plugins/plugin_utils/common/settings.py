@@ -341,7 +341,7 @@ def _proxy_mode(variables: Variables) -> str:
     Calico's dataplane can follow that mode, and in check mode the node still shows the old one.
     """
     result = variables.raw.get("kube_nat_result")
-    if not result or any(result.get(key) for key in ("skipped", "failed", "not_compared")):
+    if not result or any(result.get(key) for key in ("skipped", "skip_reason", "failed", "not_compared")):
         return ""
     if (variables.get("kube_nat_state") or variables.get("node_state")) == "absent":
         return "iptables"

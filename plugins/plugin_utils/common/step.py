@@ -14,8 +14,10 @@ from ansible.plugins.action import ActionBase
 from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.stored.format import StateError
 from .node.time_limit import require_limit
+from .report import output
 from .report.groups import ReportError
 from .settings import Variables
+from .task_result import keep_unmasked
 from .unknown_variables import warn_about_unknown
 
 #: The errors that bad input causes. Their messages are complete.
@@ -41,9 +43,12 @@ class Step(ActionBase):
         warn_about_unknown(self.variables.raw)
         arguments = self.validate_argument_spec(argument_spec=self.ARGUMENTS)[1]
         try:
-            return {"changed": False, **self.step(**arguments)}
+            result = {"changed": False, **self.step(**arguments)}
         except INPUT_ERRORS as error:
             raise AnsibleActionFail(str(error)) from None
+        if output.printed_at_end:
+            keep_unmasked(self._task, self.host, result)
+        return result
 
     def step(self, *arguments: Any, **options: Any) -> dict[str, Any]:
         """Do the work. Each argument of the task is a keyword argument."""

@@ -54,10 +54,10 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     changes = format_lines(fleet)
     lines = [*changes, *([""] if changes else []), *table, *format_preview(preview), "", summary, *page_line(paths)]
     failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on))
+    print_report(lines, red=[line for line, is_loss in changes.items() if is_loss])
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,
             "groups": group_data(fleet), "differing_hosts": fleet.changed_hosts, "failed_hosts": list(fleet.failed),
-            **paths, "failure": ". ".join(filter(None, failures)),
-            **print_report(lines, red=[line for line, is_loss in changes.items() if is_loss])}
+            **paths, "failure": ". ".join(filter(None, failures))}
 
 
 def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:

@@ -15,9 +15,10 @@ from ansible.utils.color import stringc
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
+from ..host_notes import HostNotes
 
-#: The key of a task's result under which ``playbooks/callback_plugins/nodenet_report.py`` finds the report.
-REPORT = "_nodenet_report"
+#: The report that ``playbooks/callback_plugins/nodenet_report.py`` will print. Ansible may mask the keys of a result.
+_WAITING_REPORT = HostNotes("waiting-report")
 #: Whether that plugin has been loaded. It is loaded before Ansible forks the processes that run the tasks.
 printed_at_end = False
 #: The stdout callbacks that print text for people. The output of any other may be parsed, such as JSON.
@@ -59,15 +60,23 @@ def flush() -> None:
         sys.stdout.flush()
 
 
-def print_report(lines: list[str], red: Container[str] = ()) -> dict[str, str]:
-    """Print the lines, unless the callback plugin does it at the end. Return what it needs for the task's result.
+def print_report(lines: list[str], red: Container[str] = ()) -> None:
+    """Print the lines, unless the callback plugin does it at the end.
 
     ``red``: the lines that get the colour of errors, if Ansible uses colours.
     """
     if printed_at_end:
-        return {REPORT: _report_text(lines, red)}
-    show_report(lines, red)
-    return {}
+        _WAITING_REPORT.add("", _report_text(lines, red))
+    else:
+        show_report(lines, red)
+
+
+def take_report() -> str:
+    """Return the text that ``print_report`` has left for the callback plugin since the last call; empty if none."""
+    text = _WAITING_REPORT.get("")
+    if text:
+        _WAITING_REPORT.discard("")
+    return text
 
 
 def show_report(lines: list[str], red: Container[str] = ()) -> None:

@@ -86,11 +86,10 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
     *table, summary = format_audit(audit, display.columns)
     groups = [{"nodes": compact_hosts(hosts), "hosts": hosts, "verdict": found.verdict, "version": found.version,
                "lines": found.lines} for found, hosts in audit.groups.items()]
+    print_report([*table, *notes, summary, *page_line(paths), *unverified_paths_line(audit, _host_options())])
     return {"changed": False, "table": table, "summary": summary, "groups": groups, "stats": slice_stats(audit, data),
             "differing_hosts": audit.differing, "failed_hosts": audit.failed, **paths,
-            "broken_hosts": audit.hosts_with(BROKEN), "failure": failure_message(audit, fail_on),
-            **print_report([*table, *notes, summary, *page_line(paths),
-                            *unverified_paths_line(audit, _host_options())])}
+            "broken_hosts": audit.hosts_with(BROKEN), "failure": failure_message(audit, fail_on)}
 
 
 def _host_options() -> list[str]:
@@ -113,9 +112,9 @@ def _report_readiness(found: Readiness, about: Mapping[str, str], dest: Path | N
     *table, summary = format_readiness(found, display.columns)
     groups = [{"nodes": compact_hosts(hosts), "hosts": list(hosts), **entry._asdict()}
               for entry, hosts in found.entries.items()]
+    print_report([*table, summary])
     return {"changed": False, "table": table, "summary": summary, "groups": groups,
-            "differing_hosts": list(found.not_ready), "failed_hosts": list(found.failed), **paths,
-            **print_report([*table, summary])}
+            "differing_hosts": list(found.not_ready), "failed_hosts": list(found.failed), **paths}
 
 
 def _file_age(audit: Audit, snapshot: dict[str, Any]) -> list[str]:
