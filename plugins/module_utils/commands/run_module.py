@@ -43,6 +43,13 @@ def check_module(definition: ModuleDefinition[ModuleOptions], params: dict[str, 
     return {**result, WARNINGS: warnings}
 
 
+def _future_node(options: ModuleOptions) -> CheckModeState | None:
+    """Return the state for a run that shows new rules of this node without writing them; None for any other run."""
+    if options.check_mode and options.state == "present" and not options.saves:
+        return CheckModeState(options.lock_timeout, options.is_audit)
+    return None
+
+
 def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
          warnings: list[str]) -> dict[str, Any]:
     options = definition.options.from_params(with_one_file(params), check_mode)
@@ -50,9 +57,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
         # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
         raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
-    future_node = None
-    if check_mode and options.state == "present" and not options.saves:
-        future_node = CheckModeState(options.lock_timeout, options.is_audit)
+    future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session

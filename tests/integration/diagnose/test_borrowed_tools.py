@@ -263,6 +263,7 @@ def test_a_pod_uses_the_commands_of_a_node_without_a_shell(nft_node, image):
 
 
 def test_the_commands_of_an_ordinary_pod_are_not_run(nft_node, own, image):
+    nft_node.iptables("-t", "nat", "-N", "KUBE-SERVICES")
     with container(nft_node, "kube-proxy", image, ["setpriv", "--bounding-set=-sys_admin"]):
         assert NO_IPTABLES in compare(nft_node, own)["msg"]
 
@@ -275,6 +276,8 @@ class TestGuard:
     def prepare(self, nft_node, own, tmp_path):
         self.node, self.own, self.program = nft_node, own, tmp_path / "k3s-agent"
         self.folder, self.mark = tmp_path / "opt/bin", tmp_path / "ran"
+        # A node without such a chain needs no command.
+        nft_node.iptables("-t", "nat", "-N", "KUBE-SERVICES")
         script(self.folder / "iptables-save", f"echo > {self.mark}; exit 1")
 
     def is_run(self):
