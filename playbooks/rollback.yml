@@ -1,6 +1,7 @@
 ---
 # Undoes one run of apply.yml, confirmed or not. All nodes that it has changed return at once to their old
-# rules, with the endpoints of that time. See docs/runbook.md#roll-back-or-remove.
+# rules, with the endpoints of that time. If that would also undo later changes of a role or a task, it stops, unless
+# you name the run. See docs/runbook.md#roll-back-or-remove.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback
 #

@@ -31,14 +31,25 @@ class ActionModule(Step):
                 selected = fleet.newest(set(hosts) - set(read),
                                         runs.last_run_on(arguments["dir"], left_out) if left_out else "")
                 notes.append(f"The newest run{' within --limit' if left_out else ''} is {fleet.describe(selected)}.")
+            if arguments["run"] in (runs.NEWEST, runs.LAST_PER_NODE):
+                fleet.check_later_changes(selected)
             choices = fleet.choose(selected)
         except runs.SelectionError as error:
-            notes = [f"{error} No node was changed."]
-            if error.run_id:
-                target = "the last change of each node" if error.run_id == runs.LAST_PER_NODE else "that run"
-                notes += [f"To undo {target}:", f"  {rollback_command(error.run_id)}"]
+            notes = [f"{error} No node was changed.", *_advice(fleet, selected, error)]
             return {"failed": True, "msg": "\n".join(notes), "notes": notes,
                     "outcomes": [[outcomes.NOT_REACHED, "", list(read)]]}
         if not any(choice.undo for choice in choices.values()):
             notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
         return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "notes": notes}
+
+
+def _advice(fleet: runs.FleetRuns, selected: str, error: runs.SelectionError) -> list[str]:
+    """Return the commands with which the user can go on, after the later changes that they undo."""
+    if isinstance(error, runs.LaterChangesError):
+        commands = [rollback_command(run_id, hosts if selected == runs.LAST_PER_NODE else ())
+                    for run_id, hosts in error.hosts_by_run.items()]
+        return [*fleet.describe_later_changes(selected), "To undo them all:", *(f"  {command}" for command in commands)]
+    if not error.run_id:
+        return []
+    target = "the last change of each node" if error.run_id == runs.LAST_PER_NODE else "that run"
+    return [*fleet.describe_later_changes(error.run_id), f"To undo {target}:", f"  {rollback_command(error.run_id)}"]

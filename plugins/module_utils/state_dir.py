@@ -22,6 +22,7 @@ from .stored.formats import (
     FOLLOWED_OBJECTS,
     GUARD_RECORD,
     LAST_APPLIED,
+    LATER_CHANGES,
     ROLLBACK_SNAPSHOT,
     RUN_HISTORY,
 )
@@ -50,7 +51,8 @@ LOG = "guard.log"
 #: The format of the JSON files in each folder, and of those that have their own.
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
-_FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY}
+_FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
+                    "later.json": LATER_CHANGES}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

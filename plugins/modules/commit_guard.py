@@ -50,7 +50,9 @@ options:
   undo_confirmed:
     description:
       - Whether O(state=rolled_back) also undoes the run O(run_id) after its confirmation. The task fails if a later run
-        has changed the node or has a guard armed. A node that the run has not changed stays as it is.
+        with a guard has changed the node or is still armed. A node that the run has not changed stays as it is.
+      - Later changes of the same modules without a guard are undone, too, and a warning names them. Read
+        RV(since_last_run) first to avoid that.
     type: bool
     default: false
     version_added: 0.2.0
@@ -183,6 +185,21 @@ runs:
       type: str
     has_snapshot:
       description: Whether the node has the state before this run.
+      type: bool
+since_last_run:
+  description: What tasks without a guard have changed since the last confirmed run. Healing and the service that
+    follows the cluster do not count.
+  returned: for O(state=gathered)
+  type: dict
+  version_added: 0.6.0
+  contains:
+    changes:
+      description: One entry for each module, with its name in C(module) and the time of its last change in C(at), in
+        seconds since 1970. C(in_rollback) is true if a rollback of that run also undoes this change.
+      type: list
+      elements: dict
+    is_complete:
+      description: False if a release before 0.6.0 has confirmed the run. Its tasks without C(remember) are unknown.
       type: bool
 clock:
   description: The time of the node, in seconds since 1970.

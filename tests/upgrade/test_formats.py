@@ -60,6 +60,7 @@ from upgrade.record import record, stored_files
 FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
+    "guard/later.json": formats.LATER_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES}

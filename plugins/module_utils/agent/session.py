@@ -23,7 +23,7 @@ from ..state_dir import StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from . import last_applied
-from .commit_confirm import guard
+from .commit_confirm import guard, later_changes
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import contradictions
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
@@ -52,7 +52,8 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
             finish_confirmation(state_dir)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
         # No variable may keep the detection, so that the session can release its objects.
-        return _Session(module, detect_options(module, params, context, earlier), state_dir, context).run()
+        with later_changes.withdrawn_if_undone(state_dir, module.name):
+            return _Session(module, detect_options(module, params, context, earlier), state_dir, context).run()
 
 
 def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:
@@ -135,6 +136,8 @@ class _Session:
         if self._is_guarded:
             _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
         guard.begin_write(self._state_dir, self._options.guard, self._module.name)
+        if not self._is_guarded:
+            later_changes.note(self._state_dir, self._module.name)
 
     def _with_review(self, result: RunResult) -> RunResult:
         if self._module.review and self._params.review:

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from ..agent import last_applied
-from ..agent.commit_confirm import guard, history, rollback
+from ..agent.commit_confirm import guard, history, later_changes, rollback
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
@@ -154,9 +154,23 @@ def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Wa
     plan = rollback.again_after_hang(make_plan, log)
     if any(plan.steps) and options.takes_over:
         _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)
+    if current is None:
+        _warn_about_later_changes(options, warn)
     for sentence in plan.not_restored:
         warn(f"{sentence}.")
     return plan
+
+
+def _warn_about_later_changes(options: GuardOptions, warn: Warn) -> None:
+    """Warn if the rollback of the last confirmed run undoes more than that run."""
+    # A damaged history must not stop a rollback.
+    with contextlib.suppress(StateError):
+        later = later_changes.as_result(options.directory)
+        if undone := [later_changes.describe(change) for change in later["changes"] if change["in_rollback"]]:
+            warn(f"the rollback also undoes later changes without a guard: {', '.join(undone)}.")
+        if not later["is_complete"]:
+            warn("an earlier release has confirmed this run, and has not noted later tasks without remember. If such "
+                 "a task has changed the rules of the same modules, the rollback undoes that, too.")
 
 
 def _carry_out(options: GuardOptions, current: ArmedGuard | None, differs: bool, messages: list[str]) -> None:
@@ -201,7 +215,7 @@ def _has_taken_over(options: GuardOptions) -> bool:
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
     """Return the status of the node."""
     return {"changed": False, "status": guard.status(options.directory), "runs": history.as_result(options.directory),
-            "clock": time.time()}
+            "since_last_run": later_changes.as_result(options.directory), "clock": time.time()}
 
 
 _STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {

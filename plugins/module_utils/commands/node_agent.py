@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from ..agent.commit_confirm import guard
+from ..agent.commit_confirm import guard, later_changes
 from ..agent.commit_confirm.confirm import finish_confirmation
 from ..agent.commit_confirm.timer import reload_systemd, remove_boot_unit
 from ..agent.installed_agent import agent_path
@@ -94,6 +94,7 @@ def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) 
             _check_no_guard(state_dir)
             finish_confirmation(state_dir)
             remove_boot_unit(state_dir)
+            later_changes.clear_runtime_files()
             foreign = _remove_files(state_dir)
         reload_systemd()
         if foreign:

@@ -57,6 +57,8 @@ ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     lambda old: {**old, "options": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
+#: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.
+LATER_CHANGES = Format("later changes")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])

@@ -10,12 +10,12 @@ import os
 import secrets
 import time
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timezone
 from statistics import median_low
 from typing import Any, NamedTuple
 
-from ...module_utils.agent.commit_confirm.guard import ROLLED_BACK, format_time
+from ...module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BACK, format_time
 from ...module_utils.agent.commit_confirm.history import ARMED
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import LAST_RUN
@@ -39,6 +39,14 @@ class SelectionError(Exception):
     def __init__(self, message: str, run_id: str = "") -> None:
         super().__init__(message)
         self.run_id = run_id
+
+
+class LaterChangesError(SelectionError):
+    """The rollback would undo more than its runs. ``hosts_by_run``: the runs that the user can name to go on."""
+
+    def __init__(self, message: str, hosts_by_run: Mapping[str, Sequence[str]]) -> None:
+        super().__init__(message)
+        self.hosts_by_run = hosts_by_run
 
 
 class Choice(NamedTuple):
@@ -81,6 +89,7 @@ class FleetRuns:
 
     def __init__(self, gathered: Mapping[str, Mapping[str, Any]]) -> None:
         self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
+        self._later_changes = {host: result["since_last_run"]["changes"] for host, result in gathered.items()}
         now, times = time.time(), defaultdict(list)
         for host, runs in self._runs.items():
             for run in runs:
@@ -124,7 +133,7 @@ class FleetRuns:
                                  f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}.")
         choices, blocked = {}, defaultdict(list)
         for host, runs in self._runs.items():
-            current = next((run for run in reversed(runs) if run["has_snapshot"]), None)
+            current = self._current(host)
             run = current if selected == LAST_PER_NODE else next(
                 (run for run in reversed(runs) if run["run_id"] == selected), None)
             if run is None:
@@ -132,7 +141,7 @@ class FleetRuns:
             elif run["outcome"] == ROLLED_BACK:
                 choices[host] = Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
             elif run is current:
-                choices[host] = Choice(True, run["run_id"], self.describe(run["run_id"]))
+                choices[host] = Choice(True, run["run_id"], self._describe_undone(host, run))
             elif current and run["has_snapshot"]:
                 blocked[f"the guard of run {current['run_id']} is armed; roll that run back first"].append(host)
             else:
@@ -142,6 +151,53 @@ class FleetRuns:
             raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
                                  "nodes, leave these out with --limit.")
         return choices
+
+    def check_later_changes(self, selected: str) -> None:
+        """Raise ``LaterChangesError`` if a run that the user has not named cannot be undone alone."""
+        undone = {host: choice.run_id for host, choice in self.choose(selected).items() if choice.undo}
+        # A run without a name cannot be named. ``newest`` has refused it, and has told its later changes.
+        if not any(run_id and self._later(host, self._current(host), in_rollback=True)
+                   for host, run_id in undone.items()):
+            return
+        hosts_by_run = defaultdict(list)
+        for host, run_id in undone.items():
+            hosts_by_run[run_id or LAST_PER_NODE].append(host)
+        subject = "the last run of each node" if selected == LAST_PER_NODE else self.describe(selected)
+        raise LaterChangesError(f"The nodes cannot undo only {subject}.", hosts_by_run)
+
+    def describe_later_changes(self, selected: str) -> list[str]:
+        """Return lines that name the later changes which the rollback of a run, or ``LAST_PER_NODE``, also undoes."""
+        hosts_by_module, last_times = defaultdict(list), defaultdict(list)
+        for host in self._runs:
+            run = self._current(host)
+            if run is not None and selected in (LAST_PER_NODE, run["run_id"]):
+                for change in self._later(host, run, in_rollback=True):
+                    hosts_by_module[change["module"]].append(host)
+                    last_times[change["module"]].append(change["at"])
+        if not hosts_by_module:
+            return []
+        return ["A role or a task without a guard has made later changes, which the rollback would undo, too:",
+                *(f"  {module} on {compact_hosts(hosts)}, last at {format_time(max(last_times[module]))}"
+                  for module, hosts in hosts_by_module.items())]
+
+    def _current(self, host: str) -> Run | None:
+        """Return the run whose snapshot a rollback of the host restores."""
+        return next((run for run in reversed(self._runs[host]) if run["has_snapshot"]), None)
+
+    def _later(self, host: str, run: Run | None, in_rollback: bool) -> list[Mapping[str, Any]]:
+        """Return the changes after a host's current run that its rollback undoes, or those that it keeps."""
+        # While a guard is armed, only its own run can write.
+        if run is None or run["outcome"] != CONFIRMATION:
+            return []
+        return [change for change in self._later_changes[host] if change["in_rollback"] == in_rollback]
+
+    def _describe_undone(self, host: str, run: Run) -> str:
+        text = self.describe(run["run_id"])
+        if undone := self._later(host, run, in_rollback=True):
+            text += f", and the later changes of {', '.join(change['module'] for change in undone)}"
+        if kept := self._later(host, run, in_rollback=False):
+            text += f", but not the later changes of {', '.join(change['module'] for change in kept)}"
+        return text
 
     def _describe_kept(self, runs: list[Run]) -> str:
         kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK), None)

@@ -98,6 +98,19 @@ def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
 
 
 @pytest.mark.slow
+def test_a_later_task_is_only_undone_by_the_printed_command(site):
+    fleet, node1, node2 = site
+    for agent in (node1, node2):
+        window(agent, "first", OLD)
+    run(node2, **NEW, guard=None)
+    before = fleet.saves()
+    refused = fleet.playbook("rollback").failed("cannot undo only run first", "kube_nat_chains on node2, last at 2")
+    assert fleet.saves() == before
+    paste(fleet, refused.stdout, "ansible-playbook")
+    assert ":KUBE-" not in node1.node.save("ipv4") + node2.node.save("ipv4")
+
+
+@pytest.mark.slow
 def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):

@@ -44,7 +44,7 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
         "applied": ["calico_masq", "kube_nat_chains", "service_loop_block"], "last": agent.status()["last"]}
     assert set(agent.files()) == {"applied/calico_masq.json", "applied/kube_nat_chains.json",
                                   "applied/service_loop_block.json", "guard/last.json", "previous/snapshot.json",
-                                  "previous/written.json", "guard/history.json"}
+                                  "previous/written.json", "guard/history.json", "guard/later.json"}
     predicted = agent.guard("rolled_back", check=True)
     assert everything(agent.node) == new
     back = agent.guard("rolled_back")

@@ -6,7 +6,12 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import LAST_PER_NODE, FleetRuns, SelectionError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
+    LAST_PER_NODE,
+    FleetRuns,
+    LaterChangesError,
+    SelectionError,
+)
 
 FIRST, SECOND = "20261201T100000Z-000001", "20261202T100000Z-000002"
 
@@ -15,8 +20,13 @@ def entry(run_id, outcome="confirmed", has_snapshot=True, since=0):
     return {"run_id": run_id, "outcome": outcome, "has_snapshot": has_snapshot, "since": since}
 
 
+def gathered(runs, clock=1000, **in_rollback):
+    changes = [{"module": module, "at": 60, "in_rollback": flag} for module, flag in in_rollback.items()]
+    return {"runs": runs, "clock": clock, "since_last_run": {"changes": changes, "is_complete": True}}
+
+
 def fleet(**runs):
-    return FleetRuns({host: {"runs": entries, "clock": 1000} for host, entries in runs.items()})
+    return FleetRuns({host: gathered(entries) for host, entries in runs.items()})
 
 
 def undone(runs, selected=None):
@@ -40,8 +50,8 @@ def test_the_order_on_a_node_counts_more_than_the_clock_of_a_controller():
 
 
 def test_runs_with_names_of_their_own_are_ordered_by_their_age():
-    assert FleetRuns({"ahead": {"runs": [entry("old", since=90000)], "clock": 99000},
-                      "behind": {"runs": [entry("new", since=10)], "clock": 20}}).newest() == "new"
+    assert FleetRuns({"ahead": gathered([entry("old", since=90000)], clock=99000),
+                      "behind": gathered([entry("new", since=10)], clock=20)}).newest() == "new"
 
 
 def test_a_variable_selects_another_run_or_the_last_of_each_node():
@@ -75,3 +85,29 @@ def test_an_unknown_newest_run_is_not_guessed(runs, arguments, message, advice):
 @pytest.mark.parametrize("elsewhere", [FIRST, SECOND])
 def test_a_limit_may_leave_out_nodes_of_the_same_or_an_older_run(elsewhere):
     assert fleet(node2=[entry(SECOND)]).newest(elsewhere=elsewhere) == SECOND
+
+
+@pytest.mark.parametrize(("selected", "hosts_by_run"), [
+    (SECOND, {SECOND: ["node1", "node2"]}),
+    (LAST_PER_NODE, {SECOND: ["node1", "node2"], FIRST: ["node3"], LAST_PER_NODE: ["node4"]})])
+def test_a_later_change_on_one_node_stops_all(selected, hosts_by_run):
+    runs = FleetRuns({"node1": gathered([entry(SECOND)], floating_ip=True, calico_masq=False),
+                      "node2": gathered([entry(SECOND)]), "node3": gathered([entry(FIRST)]),
+                      "node4": gathered([entry("")])})
+    with pytest.raises(LaterChangesError) as error:
+        runs.check_later_changes(selected)
+    assert error.value.hosts_by_run == hosts_by_run
+    assert runs.describe_later_changes(selected)[1:] == ["  floating_ip on node1, last at 1970-01-01 00:01:00 UTC"]
+    assert runs.choose(selected)["node1"].details.endswith(
+        "UTC, and the later changes of floating_ip, but not the later changes of calico_masq")
+
+
+@pytest.mark.parametrize("node1", [
+    gathered([entry(SECOND)], floating_ip=False), gathered([entry(FIRST)], floating_ip=True),
+    gathered([entry(FIRST), entry(SECOND, "armed")], floating_ip=True),
+    gathered([entry(SECOND, "rolled_back")], floating_ip=True)],
+    ids=["other module", "other run", "before the guard", "already undone"])
+def test_a_change_that_the_rollback_keeps_does_not_stop_it(node1):
+    runs = FleetRuns({"node1": node1, "node2": gathered([entry(SECOND)])})
+    runs.check_later_changes(SECOND)
+    assert runs.describe_later_changes(SECOND) == []

@@ -48,12 +48,12 @@ def read(state_dir: StateDir) -> list[Run]:
     # A release without a history, or the timer that it has started, notes a run only in last.json.
     last = state_dir.read_json(*guard.LAST)
     if last and all(run.run_id != last.get("run_id") for run in runs):
-        ended, outcome = _modified(state_dir, *guard.LAST), str(last.get("outcome"))
-        if outcome == guard.CONFIRMATION and ended - _modified(state_dir, PREVIOUS) > _CONFIRMATION_SECONDS:
+        ended, outcome = modified(state_dir, *guard.LAST), str(last.get("outcome"))
+        if outcome == guard.CONFIRMATION and ended - modified(state_dir, PREVIOUS) > _CONFIRMATION_SECONDS:
             outcome = UNCHANGED
         runs.append(Run(str(last.get("run_id")), ended, outcome))
     if last_change(runs) is None and state_dir.exists(*guard.PREVIOUS_SNAPSHOT):
-        runs.insert(0, Run("", _modified(state_dir, *guard.PREVIOUS_SNAPSHOT), guard.CONFIRMATION))
+        runs.insert(0, Run("", modified(state_dir, *guard.PREVIOUS_SNAPSHOT), guard.CONFIRMATION))
     return runs
 
 
@@ -111,7 +111,8 @@ def _write(state_dir: StateDir, runs: list[Run]) -> None:
     state_dir.write_json({"runs": [run._asdict() for run in kept]}, *HISTORY)
 
 
-def _modified(state_dir: StateDir, *parts: str) -> float:
+def modified(state_dir: StateDir, *parts: str) -> float:
+    """Return when a file or folder was last modified; 0 if it does not exist."""
     try:
         return os.stat(state_dir.file(*parts)).st_mtime
     except OSError:

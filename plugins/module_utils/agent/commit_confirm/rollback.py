@@ -37,7 +37,7 @@ from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare, locked
-from . import clock, guard, history, timer
+from . import clock, guard, history, later_changes, timer
 from .blockers import Blockers
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
@@ -240,6 +240,8 @@ def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_T
         history.mark_undone(state_dir)
         for path in guard.ROLLING_BACK_FILES:
             state_dir.remove(*path)
+        later_changes.clear_runtime_files()
+        later_changes.clear_stored(state_dir)
     log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
 
 

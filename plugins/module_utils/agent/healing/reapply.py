@@ -20,6 +20,7 @@ from ...runtime_files import write_runtime_file
 from ...state_dir import APPLIED, StateDir
 from ...stored.format import StateError
 from .. import last_applied
+from ..commit_confirm.later_changes import keeping_time
 from ..entry_records import write_records
 from ..last_applied import Configuration
 from ..modules import MODULES
@@ -86,7 +87,8 @@ def _update_markers(state_dir: StateDir, configuration: Configuration, markers: 
     if markers == configuration.markers:
         return True
     try:
-        last_applied.store(state_dir, configuration._replace(markers=markers))
+        with keeping_time(state_dir, configuration.module):
+            last_applied.store(state_dir, configuration._replace(markers=markers))
     except StateError as error:
         log(f"{configuration.module}: the markers of its last-applied configuration cannot be updated: {error}")
         return False
