@@ -6,6 +6,45 @@
 An option is configured, shown by the rules, or has its default. Rules that a run wrote with a default, or with a value
 of its task, show nothing. All other rules are evidence, and so is what a node has kept of them. Configuration wins if
 it fits the evidence. If the evidence shows a limit and not where it lies, the option is unknown.
+
+The *author* of an option is the earlier run whose value the node has, or has lost. The first case that applies decides:
+
+====  ==========================================================  ====================================================
+case  condition                                                   value
+====  ==========================================================  ====================================================
+1     kube-proxy runs and answers                                 that of kube-proxy
+2     the ConfigMap has the option, and may replace case 3 or 4   that of the ConfigMap
+3     the option has an author that did not guess                 that of the author
+4     the option has no author, and the rules show it             that of the rules
+5     otherwise                                                   the default
+====  ==========================================================  ====================================================
+
+The ConfigMap replaces the value of case 3 or 4 as follows. If it does not, a warning names both, except in case c.
+
+====  ==========================================================  ====================================================
+case  condition                                                   the ConfigMap wins
+====  ==========================================================  ====================================================
+a     there is no such value                                      always
+b     the rules show the value                                    if it fits the rules
+c     the author had it from a running kube-proxy                 never
+d     the author's task has set the option, or both are equal     always
+e     the author had it from the ConfigMap                        unless it would open node ports on all addresses
+f     another option than the addresses of node ports             if it gives the same rules
+g     the author had these addresses from rules                   if it fits those rules
+h     otherwise                                                   never
+====  ==========================================================  ====================================================
+
+Addresses of node ports that only rules tell are checked last, and the first case that applies decides:
+
+====  ==========================================================  ====================================================
+case  condition                                                   result
+====  ==========================================================  ====================================================
+i     the rules leave a gap, and have an address                  unknown; a comparison uses the value
+j     the rules leave a gap, and have no address                  unknown; a comparison uses the default
+k     they have an address that the node has lost                 the value, with a warning
+l     they close a family in which the Node object has addresses  the value, with a warning
+m     otherwise                                                   the value
+====  ==========================================================  ====================================================
 """
 
 from __future__ import annotations
@@ -69,23 +108,21 @@ class Clues:
 
     def decide(self, name: str) -> Decision:
         """Return the value of one of the options in ``DEFAULTS``."""
-        if name in self.running:
+        if name in self.running:  # Case 1.
             return Decision(Known(self.running[name], Origin.RUNNING), Origin.RUNNING)
         author = self.author(name)
-        known = self._shown(name) if author is None else None if author.is_guess(name) else author.options[name]
-        warning = ""
-        if name in self.cluster.options:
-            configured = self.cluster.options[name]
-            if known is None or self._takes_configuration(name, configured, known, author):
-                known = Known(configured, Origin.PROXY_CONFIG)
-            elif known.origin is not Origin.RUNNING:
-                source = self._source(name, known, author)
-                warning = conflict(name, known.value, source, configured, Origin.PROXY_CONFIG)
-        if known is None:
-            known = Known(DEFAULTS[name], Origin.DEFAULT)
-            warning = self._warning_about_reset(name, author)
-        decision = Decision(known, self._source(name, known, author), warning)
-        return self._checked(decision) if name == NODE_PORTS and known.origin is Origin.RULES else decision
+        kept = self._kept(name, author)
+        if name in self.cluster.options and self._takes_configuration(name, kept, author):  # Case 2.
+            configured = Known(self.cluster.options[name], Origin.PROXY_CONFIG)
+            return Decision(configured, self._source(name, configured, author))
+        if kept is None:  # Case 5.
+            default = Known(DEFAULTS[name], Origin.DEFAULT)
+            return Decision(default, self._source(name, default, author), self._warning_about_reset(name, author))
+        source = self._source(name, kept, author)
+        decision = Decision(kept, source, self._warning_about_conflict(name, kept, source))
+        if name == NODE_PORTS and kept.origin is Origin.RULES:
+            return self._checked(decision, author)
+        return decision
 
     def known_layout(self, layout: str, source: Origin) -> Known:
         """Return a detected version with its origin. One that the node has only kept has that of the earlier run."""
@@ -124,26 +161,49 @@ class Clues:
             return False
         return not self.evidence.node_ports.is_lifted_by(value, [*run.primary, *self.cluster.primary])
 
-    def _takes_configuration(self, name: str, configured: Any, known: Known, author: PastRun | None) -> bool:
+    def _kept(self, name: str, author: PastRun | None) -> Known | None:
+        """Return the value that the node has without the ConfigMap; None if only the default is left."""
+        if author is None:  # Case 4.
+            return self._shown(name)
+        if author.is_guess(name):
+            return None
+        return author.options[name]  # Case 3.
+
+    def _takes_configuration(self, name: str, kept: Known | None, author: PastRun | None) -> bool:
         """Return whether the value of the ConfigMap replaces what the rules or an earlier run tell."""
-        # Without the addresses of the Node object, the default of nftables mode is no limit.
-        default = mode_named(self.mode).default_nodeport_addresses if self.cluster.primary else ()
-        if author is None:
-            # An empty list has another meaning in each mode.
-            values = [[], default] if name == NODE_PORTS and not configured and default else [configured]
-            return any(self._fits(name, value, self.cluster.primary) for value in values)
-        if known.origin is Origin.RUNNING:
-            # A node can have flags or a configuration of its own.
-            return False
-        if name in author.given or configured == known.value:
+        configured = self.cluster.options[name]
+        if kept is None:  # Case a.
             return True
-        if name != NODE_PORTS:
-            return known.origin is Origin.PROXY_CONFIG or _gives(name, configured, known.value, self.cluster.pod_cidrs)
-        if known.origin is Origin.PROXY_CONFIG:
-            # A ConfigMap that has lost the field must not open all addresses.
-            return bool(configured or default)
-        return known.origin is Origin.RULES and NodePorts.of_value(known.value, default).fits(
-            configured, self.cluster.primary, self.addresses)
+        if author is None:  # Case b.
+            return self._configuration_fits(name, configured)
+        if kept.origin is Origin.RUNNING:  # Case c. A node can have flags or a configuration of its own.
+            return False
+        if name in author.given or configured == kept.value:  # Case d.
+            return True
+        if kept.origin is Origin.PROXY_CONFIG:  # Case e. The ConfigMap may have lost the field.
+            opens_all_addresses = name == NODE_PORTS and not configured and not self._default_addresses()
+            return not opens_all_addresses
+        if name != NODE_PORTS:  # Case f.
+            return _gives(name, configured, kept.value, self.cluster.pod_cidrs)
+        if kept.origin is Origin.RULES:  # Case g.
+            ports = NodePorts.of_value(kept.value, self._default_addresses())
+            return ports.fits(configured, self.cluster.primary, self.addresses)
+        return False  # Case h.
+
+    def _configuration_fits(self, name: str, configured: Any) -> bool:
+        """Return whether the rules do not contradict the value of the ConfigMap."""
+        values = [configured]
+        if name == NODE_PORTS and not configured and self._default_addresses():
+            # An empty list has another meaning in each mode.
+            values = [[], self._default_addresses()]
+        return any(self._fits(name, value, self.cluster.primary) for value in values)
+
+    def _default_addresses(self) -> Sequence[str]:
+        """Return the limit that node ports have by default in the mode of the run."""
+        if not self.cluster.primary:
+            # Without the addresses of the Node object, the default of nftables mode is no limit.
+            return ()
+        return mode_named(self.mode).default_nodeport_addresses
 
     def _fits(self, name: str, value: Any, primary: Sequence[str]) -> bool:
         """Return whether the rules do not contradict a value."""
@@ -176,23 +236,33 @@ class Clues:
         if self._shows(name) and not is_reset and (
                 known.origin is Origin.RULES or self._fits(name, known.value, self.cluster.primary)):
             return Origin.RULES
-        is_at_hand = known.origin is Origin.DEFAULT or (
-            known.origin is Origin.PROXY_CONFIG and self.cluster.options.get(name, ()) == known.value)
-        return known.origin if is_at_hand or author is None else author.place
+        is_configured = known.origin is Origin.PROXY_CONFIG and self.cluster.options.get(name, ()) == known.value
+        if author is None or is_configured or known.origin is Origin.DEFAULT:
+            return known.origin
+        return author.place
 
-    def _checked(self, decision: Decision) -> Decision:
+    def _checked(self, decision: Decision, author: PastRun | None) -> Decision:
         """Return the decision about node ports that only rules tell, with what they leave open."""
         ports = NodePorts.of_value(decision.known.value)
-        if self.author(NODE_PORTS) is None:
+        if author is None:
             ports = self.evidence.node_ports or ports
-        if gap := ports.gap(self.families, self.addresses):
-            # Without any address, a lost rule is more likely than a limit. A comparison must show it.
-            known = decision.known if ports.addresses else Known([], Origin.DEFAULT)
-            return decision._replace(known=known, unknown=f"{NODE_PORTS}: {gap}. {_ADVICE}")
+        gap = ports.gap(self.families, self.addresses)
+        if gap and ports.addresses:  # Case i.
+            return decision._replace(unknown=_with_advice(gap))
+        if gap:  # Case j. A lost rule is more likely than a limit, and a comparison must show it.
+            return decision._replace(known=Known([], Origin.DEFAULT), unknown=_with_advice(gap))
+        if former := ports.describe_former(self.addresses):  # Case k.
+            return decision._replace(warning=_with_advice(former))
         closed = [family for family in ports.limited
                   if not ports.cidrs[family] and family in map(family_of, self.cluster.primary)]
-        doubt = ports.describe_former(self.addresses) or (closed and f"node ports stay closed in {closed[0]}")
-        return decision._replace(warning=f"{NODE_PORTS}: {doubt}. {_ADVICE}") if doubt else decision
+        if closed:  # Case l.
+            return decision._replace(warning=_with_advice(f"node ports stay closed in {closed[0]}"))
+        return decision  # Case m.
+
+    def _warning_about_conflict(self, name: str, kept: Known, source: Origin) -> str:
+        if name not in self.cluster.options or kept.origin is Origin.RUNNING:
+            return ""
+        return conflict(name, kept.value, source, self.cluster.options[name], Origin.PROXY_CONFIG)
 
     def _warning_about_reset(self, name: str, author: PastRun | None) -> str:
         ports = self.evidence.node_ports
@@ -200,6 +270,10 @@ class Clues:
             return ""
         return (f"{name}: an earlier task has set {', '.join(author.given[name])}, and this one does not. Node ports "
                 "return to the addresses that kube-proxy has by default")
+
+
+def _with_advice(doubt: str) -> str:
+    return f"{NODE_PORTS}: {doubt}. {_ADVICE}"
 
 
 def _gives(name: str, value: Any, shown: Any, pod_cidrs: Sequence[Any]) -> bool:
