@@ -210,8 +210,13 @@
 - what: The timer of a guard expires too late
   scenario: commit_confirm
   file: plugins/module_utils/agent/commit_confirm/timer.py
-  old: "--on-active={armed.deadline - armed.since:.0f}"
-  new: "--on-active=86400"
+  old: "max(armed.remaining, 0)"
+  new: "86400"
+- what: A reload of systemd moves the deadline of a guard
+  scenario: commit_confirm
+  file: plugins/module_utils/agent/commit_confirm/timer.py
+  old: "--on-startup={_seconds_after_startup(remaining)}"
+  new: "--on-startup=86400"
 - what: A guard is lost when the node restarts
   scenario: commit_confirm
   file: plugins/module_utils/agent/commit_confirm/timer.py

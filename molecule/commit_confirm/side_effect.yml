@@ -49,6 +49,12 @@
     - name: Check the rollback
       ansible.builtin.include_tasks: tasks/check_rolled_back.yml
 
+- name: Reload systemd while a guard is armed
+  hosts: node-1
+  tasks:
+    - name: Reload until the guard expires
+      ansible.builtin.include_tasks: tasks/reload_under_guard.yml
+
 - name: Kill the controller after the rules are written
   hosts: nodes
   tasks:

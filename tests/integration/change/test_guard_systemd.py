@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import re
+import time
 from pathlib import Path
 
 import pytest
@@ -16,9 +18,10 @@ from support.shims import Shims
 
 @pytest.fixture
 def units(tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder for units, and systemd tools that only log their arguments."""
+    """A folder for units, and systemd tools that log their arguments. systemd has started 2 seconds after the boot."""
     for name in ("systemd-run", "systemctl"):
-        (shims.folder / name).write_text(f'#!/bin/sh\necho "{name} $@" >>{shims.folder}/log\n')
+        (shims.folder / name).write_text(f'#!/bin/sh\necho "{name} $@" >>{shims.folder}/log\n'
+                                         '[ "$1" != show ] || echo 2000000\n')
         (shims.folder / name).chmod(0o755)
     monkeypatch.setattr(timer, "_UNITS", str(tmp_path / "units"))
     monkeypatch.setattr(timer, "available_timer", lambda: timer.SYSTEMD)
@@ -30,9 +33,13 @@ def units(tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> Path
 def test_the_timer_and_the_boot_unit_exist_while_the_guard_is_armed(nft_agent: Agent, shims: Shims, units: Path,
                                                                     end: str) -> None:
     run(nft_agent, **OLD, guard=None)
+    before = time.monotonic()
     assert nft_agent.armed(timeout=90, environment=shims.environment)["guard"]["timer"] == "systemd"
-    started = shims.log("log")[0]
-    for word in ("systemd-run --unit=nodenet-guard-run-1 ", "--on-active=90 ", "AccuracySec=1s ", "/agent/",
+    started = shims.log("log")[1]
+    # A reload of systemd would restart a timer that counts from its activation.
+    [seconds] = re.findall(r" --on-startup=(\d+) ", started)
+    assert before + 90 <= int(seconds) + 2 <= time.monotonic() + 91
+    for word in ("systemd-run --unit=nodenet-guard-run-1 ", "AccuracySec=1s ", "/agent/",
                  "roll-back --run run-1"):
         assert word in started
     text = (units / "nodenet-guard.service").read_text()
@@ -43,7 +50,7 @@ def test_the_timer_and_the_boot_unit_exist_while_the_guard_is_armed(nft_agent: A
     run(nft_agent, **NEW)
     result = nft_agent.guard(end, "run-1", environment=shims.environment)
     assert not result.get("failed"), result["msg"]
-    assert shims.log("log")[1:] == ["systemctl stop nodenet-guard-run-1.timer"]
+    assert shims.log("log")[2:] == ["systemctl stop nodenet-guard-run-1.timer"]
     assert not [path for path in units.rglob("*") if not path.is_dir()]
     assert nft_agent.timer_processes() == []
 
@@ -57,8 +64,10 @@ def test_a_boot_unit_of_another_state_directory_stays(nft_agent: Agent, shims: S
 
 
 @pytest.mark.slow
-def test_a_guard_is_not_armed_if_its_timer_does_not_start(nft_agent: Agent, shims: Shims, units: Path) -> None:
-    (shims.folder / "systemd-run").write_text("#!/bin/sh\necho no bus >&2\nexit 1\n")
+@pytest.mark.parametrize(("tool", "script"), [("systemd-run", "echo no bus >&2; exit 1"), ("systemctl", "echo no bus")])
+def test_a_guard_is_not_armed_if_its_timer_does_not_start(nft_agent: Agent, shims: Shims, units: Path, tool: str,
+                                                          script: str) -> None:
+    (shims.folder / tool).write_text(f"#!/bin/sh\n{script}\n")
     result = nft_agent.guard("armed", "run-1", environment=shims.environment)
     assert result["failed"]
     assert "no bus" in result["msg"]

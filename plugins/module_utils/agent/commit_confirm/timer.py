@@ -10,8 +10,10 @@ has died.
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import sys
+import time
 
 from ...netfilter.errors import NetfilterError, ToolError
 from ...netfilter.kernel.process import find_tool, run_tool, start_detached
@@ -61,8 +63,10 @@ def start(state_dir: StateDir, armed: ArmedGuard) -> None:
     argv = [_python(), armed.agent, "--state-dir", state_dir.path, "roll-back", "--run", armed.run_id]
     if armed.timer == SYSTEMD:
         _write_boot_unit(state_dir, armed.agent)
+        remaining = max(armed.remaining, 0)
+        # The second trigger never comes earlier. It remains if systemd drops one whose time passes during a reload.
         run_tool([find_tool("systemd-run") or "systemd-run", f"--unit={_unit(armed.run_id)}",
-                  f"--on-active={armed.deadline - armed.since:.0f}",
+                  f"--on-startup={_seconds_after_startup(remaining)}", f"--on-active={math.ceil(remaining)}",
                   "--timer-property=AccuracySec=1s", "--property=Restart=on-failure",
                   "--property=RestartSec=5s", "--collect", *argv])
     else:
@@ -84,6 +88,20 @@ def reload_systemd() -> None:
     if available_timer() == SYSTEMD:
         with contextlib.suppress(ToolError):
             run_tool([find_tool("systemctl") or "systemctl", "daemon-reload"])
+
+
+def _seconds_after_startup(remaining: float) -> int:
+    """Return a deadline, ``remaining`` seconds from now, in seconds since systemd started. Raises ``NetfilterError``.
+
+    No other kind of timer keeps its time. Each ``daemon-reload`` restarts ``--on-active``, ``--on-calendar`` moves
+    with the time of day, and ``--on-boot`` counts from another moment in a container.
+    """
+    argv = [find_tool("systemctl") or "systemctl", "show", "--property=UserspaceTimestampMonotonic", "--value"]
+    microseconds = run_tool(argv).stdout.strip()
+    if not microseconds.isdecimal():
+        raise NetfilterError(f"{' '.join(argv)} has printed {microseconds!r} instead of a number, so no timer can be "
+                             "started")
+    return math.ceil(remaining + time.monotonic() - int(microseconds) / 1e6)
 
 
 def _unit(run_id: str) -> str:
