@@ -38,6 +38,8 @@ class Change(NamedTuple):
     family: str = IPV4
     #: The text appears with this change. Without this, it disappears.
     appears: bool = True
+    #: The error of the earlier version, if it refuses the options.
+    refusal: str = ""
 
 
 CHANGES = {
@@ -68,7 +70,7 @@ CHANGES = {
     ("1.31", "hints_annotations"): Change("10.0.1.2", [service(), TWO_ZONES], {"zone": "a"}, appears=False),
     ("1.31", "nodeport_addresses_primary"): Change("-d 192.0.2.11/32", [], {
         "nodeport_addresses": ["primary"], "node_ips": {"ipv4": "192.0.2.11"},
-        "local_addresses": ["127.0.0.1", "192.0.2.11"]}),
+        "local_addresses": ["127.0.0.1", "192.0.2.11"]}, refusal="does not support 'primary'"),
     ("1.34", "zero_cidr_clears_source_ranges"): Change(
         "KUBE-FW-", [service(lb=["198.51.100.5"], loadBalancerSourceRanges=["0.0.0.0/0"]), endpoint_slice("10.0.1.1")],
         appears=False),
@@ -88,18 +90,14 @@ CHANGES = {
         {"node_name": "node1"}, appears=False),
     ("1.37", "nodeport_addresses_combined"): Change("-d 192.0.2.11/32", [], {
         "nodeport_addresses": ["primary", "127.0.0.0/8"], "node_ips": {"ipv4": "192.0.2.11"},
-        "local_addresses": ["127.0.0.1", "192.0.2.11"]}),
+        "local_addresses": ["127.0.0.1", "192.0.2.11"]}, refusal="'primary' cannot be combined"),
     ("1.38", "localhost_nodeports_need_127_0_0_1"): Change(
         "block incoming localnet connections", [], {"nodeport_addresses": ["127.0.0.2/32"]}, appears=False),
 }
 
 
 def _rendered(change: Change, version: str) -> str:
-    """Return all rules; nothing if the version does not accept the options."""
-    try:
-        return "\n".join(render(change.objects, version, change.family, **change.options).rules())
-    except ValueError:
-        return ""
+    return "\n".join(render(change.objects, version, change.family, **change.options).rules())
 
 
 @pytest.mark.parametrize(("version", "field"), CHANGES)
@@ -107,7 +105,11 @@ def test_change_is_visible_in_the_rules(version: str, field: str) -> None:
     change = CHANGES[version, field]
     previous = VERSIONS[VERSIONS.index(version) - 1]
     assert (change.text in _rendered(change, version)) is change.appears
-    assert (change.text in _rendered(change, previous)) is not change.appears
+    if change.refusal:
+        with pytest.raises(ValueError, match=change.refusal):
+            _rendered(change, previous)
+    else:
+        assert (change.text in _rendered(change, previous)) is not change.appears
 
 
 def test_all_changes_are_tested() -> None:
