@@ -13,6 +13,9 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
+from ...modules import cluster_snapshot, explain_step, node_audit
+from .arguments import documented_arguments
+
 
 class Pin(Enum):
     """Which values ``apply`` accepts besides that of its plan. They protect the nodes at least as well."""
@@ -54,6 +57,11 @@ def _setting(kind: str, playbooks: str, rows: Mapping[str, str], **fields: Any) 
     return PlaybookVariable(kind, playbooks, rows, in_window=True, **{"per_host": True, "protects": True, **fields})
 
 
+#: A playbook omits an option if its variable is not set, so such a variable has the default of the option.
+_SNAPSHOT_OPTIONS = documented_arguments(cluster_snapshot.DOCUMENTATION)
+_EXPLAIN_OPTIONS = documented_arguments(explain_step.DOCUMENTATION)
+_AUDIT_OPTIONS = documented_arguments(node_audit.DOCUMENTATION)
+
 _AUDITS = "verify explain collect nftables_readiness"
 _READ_CLUSTER = f"plan apply {_AUDITS}"
 _ON_NODES = f"{_READ_CLUSTER} prepare rollback remove ipvs_cleanup follow"
@@ -85,16 +93,18 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "plan": "use only some objects: a dictionary with a JMESPath expression for each kind"},
         harmless=_GIVES_OBJECTS),
     "nodenet_allow_empty": PlaybookVariable("bool", _READ_CLUSTER, {
-        "plan": "accept a cluster without services"}, False, harmless=_CHECKS_OBJECTS),
+        "plan": "accept a cluster without services"},
+        _SNAPSHOT_OPTIONS["allow_empty"]["default"], harmless=_CHECKS_OBJECTS),
     "nodenet_max_service_loss_percent": PlaybookVariable("int", _READ_CLUSTER, {
         "plan": "fail if more than this percentage of the services has disappeared since the last plan or apply"},
-        20, protects=True, harmless=_CHECKS_OBJECTS),
+        _SNAPSHOT_OPTIONS["max_service_loss_percent"]["default"], protects=True, harmless=_CHECKS_OBJECTS),
     "nodenet_service_cidrs": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
                                               harmless=_CHECKS_OBJECTS),
     "nodenet_node_networks": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
                                               harmless=_CHECKS_OBJECTS),
     "nodenet_overlaps": PlaybookVariable("str", _READ_CLUSTER, {
-        "plan": "what to do if they overlap: fail, warn or ignore"}, "fail", protects=True, harmless=_CHECKS_OBJECTS),
+        "plan": "what to do if they overlap: fail, warn or ignore"},
+        _SNAPSHOT_OPTIONS["overlaps"]["default"], protects=True, harmless=_CHECKS_OBJECTS),
 
     # The change window.
     "nodenet_strict": _setting("bool", "apply", {
@@ -174,11 +184,11 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "verify": "whether pods also open real connections to a few other nodes, ask the cluster's DNS, and try "
                   "full-sized packets. See docs/audit.md#real-connections",
         "explain": "whether to open real connections from the source, and to follow their packets"},
-        False, per_host=True),
+        _EXPLAIN_OPTIONS["connect"]["default"], per_host=True),
     "nodenet_watch": PlaybookVariable("int", "explain", {
         "explain": "for a source outside the cluster: seconds for which the nodes watch for its packets"}),
     "nodenet_max_nodes": PlaybookVariable("int", "explain", {
-        "explain": "how many nodes are read or watched at most"}, 10),
+        "explain": "how many nodes are read or watched at most"}, _EXPLAIN_OPTIONS["max_nodes"]["default"]),
     "nodenet_saves": PlaybookVariable("path", "plan verify explain molecule_init", {
         "plan": "a preview reads the nodes from this archive of collect.yml, and not over SSH",
         "verify": "an archive of collect.yml, a support bundle, or a directory with files such as "
@@ -203,7 +213,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "verify": "findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md"}),
     "nodenet_recheck_delay": PlaybookVariable("int", "verify collect", {
         "verify": "seconds that a node may need to apply a change of the cluster. With 0, nodes are compared with one "
-                  "state of the cluster. See docs/checks.md#a-cluster-that-changes"}, 10, per_host=True),
+                  "state of the cluster. See docs/checks.md#a-cluster-that-changes"},
+        _AUDIT_OPTIONS["tolerance"]["default"], per_host=True),
 
     # Files, and the other playbooks.
     "nodenet_dir": PlaybookVariable("path", f"{_READ_CLUSTER} merge_reports rollback demo", {

@@ -1,17 +1,14 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The table of the playbooks' variables agrees with the modules, and orders values by their protection."""
+"""The table of the playbooks' variables agrees with the playbooks, and orders values by their protection."""
 
 from __future__ import annotations
 
 import random
 from types import SimpleNamespace
 
-import pytest
 from ansible.executor.playbook_executor import PlaybookExecutor
-from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step, node_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.protections import protects_less
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import VARIABLES, Pin
 from support.fleet import TOP
@@ -21,13 +18,6 @@ def test_each_row_belongs_to_a_playbook_that_reads_the_variable():
     playbooks = {path.stem for path in TOP.glob("playbooks/*.yml")}
     for name, variable in VARIABLES.items():
         assert variable.rows.keys() <= {*variable.playbooks.split()} <= playbooks, name
-
-
-@pytest.mark.parametrize(("module", "option", "name"), [
-    *((cluster_snapshot, name, name) for name in ("allow_empty", "max_service_loss_percent", "overlaps")),
-    *((explain_step, name, name) for name in ("connect", "max_nodes")), (node_audit, "tolerance", "recheck_delay")])
-def test_an_option_has_the_default_of_its_variable(module, option, name):
-    assert documented_arguments(module.DOCUMENTATION)[option]["default"] == VARIABLES[f"nodenet_{name}"].default
 
 
 def changed_hosts(sizes, hosts):
