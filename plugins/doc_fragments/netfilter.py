@@ -144,7 +144,7 @@ requirements:
   - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend, and C(ipset) for the sets of Calico. For
     rules in nftables, C(nft) instead. Check mode without O(takeover) and O(remember) can use the commands of k3s,
     kube-proxy or Felix
-  - root, or the capabilities C(NET_ADMIN) and C(NET_RAW)
+  - root, or the capabilities C(NET_ADMIN) and C(NET_RAW). To write with C(nft) 1.1.2 or later, also C(SYS_ADMIN)
 """
 
     # ansible-core 2.19 does not support fragments for RETURN. tests/tools/plugin_docs.py copies this into the modules.

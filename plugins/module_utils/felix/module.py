@@ -27,7 +27,7 @@ from .ip_pools import Pool
 from .iptables.state import render_state
 from .nftables.state import render_part
 from .options import CalicoOptions
-from .set_repair import sets_to_repair
+from .set_repair import set_origin, sets_to_repair
 
 
 class Manager(NamedTuple):
@@ -56,7 +56,7 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState, with
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables
     nftables = SharedTableDataplane(names.TABLE, states.desired_part, states.absent_part, others, states.warnings,
-                                    address_names=name_addresses)
+                                    address_names=name_addresses, set_origin=partial(set_origin, node))
     if manager.stale_flows:
         of_rules, of_table = manager.stale_flows
         iptables, nftables = iptables._replace(stale_flows=of_rules), nftables._replace(stale_flows=of_table)

@@ -13,7 +13,9 @@ from ..netfilter.kernel.set_revisions import unportable_revision
 from ..node_state.from_kernel import KernelState
 from ..node_state.state import NodeState
 from ..reconcile.iptables.change import FamilyState
+from ..reconcile.set_repair import SetOrigin
 from . import names
+from .detect.rules_on_node import in_nftables
 from .options import CalicoOptions
 from .versions import panics_on_unreadable_sets
 
@@ -36,6 +38,11 @@ def sets_to_repair(options: CalicoOptions, node: NodeState, with_repairs: bool, 
         warnings += [f"set {name} has revision {revision}, which ipset 7.11 in calico/node cannot read. {advice}"
                      for name, revision in revisions.items()]
     return revisions if may_repair else {}
+
+
+def set_origin(node: NodeState, _family: str) -> SetOrigin:
+    """Return who has created the sets in the table of nftables. A Felix that cannot list them writes no chains."""
+    return SetOrigin("Felix", bool(node.programs(FELIX_PROGRAMS)), not in_nftables(node).of_felix)
 
 
 def _decision(options: CalicoOptions, is_felix_running: bool, has_felix_chains: bool) -> tuple[bool, str]:

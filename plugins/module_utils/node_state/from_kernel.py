@@ -13,7 +13,8 @@ from ..netfilter.kernel.borrowed_tools import BorrowedTools
 from ..netfilter.kernel.embedded_proxy import runs_proxy
 from ..netfilter.kernel.fingerprint import current_generation
 from ..netfilter.kernel.ipset import Ipset
-from ..netfilter.kernel.nft import Nft, chains_and_sets, tables_of_newer_nft
+from ..netfilter.kernel.nft import Nft, chains_and_sets
+from ..netfilter.kernel.nft_messages import Fields
 from ..netfilter.kernel.programs import (
     EMBEDDING_PROGRAMS,
     FELIX_PROGRAMS,
@@ -21,6 +22,7 @@ from ..netfilter.kernel.programs import (
     OtherProgram,
     running_programs,
 )
+from ..netfilter.kernel.set_forms import tables_of_newer_nft, unportable_sets
 from ..netfilter.model import CurrentSet, Tables
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ..netfilter.rules.save_format import Dump
@@ -78,6 +80,13 @@ class KernelState(NodeState):
     def names_in_table(self, family: str, name: str) -> list[str]:
         """Return the names of the chains and sets in an nftables table, without waiting for its rules."""
         return self._once(("names", family, name), lambda: chains_and_sets(NFT_FAMILIES[family], name))
+
+    def unportable_sets(self, family: str, name: str) -> list[Fields]:
+        """Return the sets of an nftables table that crash older versions of nft, unless an earlier run has looked."""
+        left = self._parts.get(("left", family, name))
+        if left and left[0] == self.generation():
+            return []
+        return self._once(("unportable", family, name), lambda: unportable_sets(NFT_FAMILIES[family], name))
 
     def generation(self) -> int | None:
         """Return the generation of nftables from before the first table was read; None if it is unknown."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import copy
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -65,6 +65,10 @@ class RunContext:
         context = copy.copy(self)
         context.options, context._rules = replace(self.options, **changes), None
         return context
+
+    def warn_instead_of_refusing(self) -> Callable[[str], None] | None:
+        """Return ``warn`` for ``Nft.run``. The node agent restores rules in any case: nobody is there to help."""
+        return None if self.applied_backends is None else self.warnings.append
 
     def families(self, absent: bool = False) -> list[str]:
         """Return the address families. Rules of a family that has been disabled can still be removed and gathered."""

@@ -8,22 +8,24 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
+from ...felix.names import TABLE as CALICO_TABLE
 from ...finding import WARNING, Code, Finding
 from ...kube_proxy.detect.running import ask_proxy, last_sync
 from ...kube_proxy.nftables.names import TABLE
 from ...kube_proxy.options import IPTABLES, IPVS, NFTABLES
 from ...messages import one_line
 from ...netfilter.errors import ToolError
-from ...netfilter.kernel.nft import tables_of_newer_nft
 from ...netfilter.kernel.process import run_tool
 from ...netfilter.kernel.programs import PROXY_PROGRAMS
+from ...netfilter.kernel.set_forms import tables_of_newer_nft
 from ...netfilter.kernel.tool_sources import NODE, tool_sources
 from .switch import Switch, SwitchCheck
 
+_NEWER_IMAGE = "or use an image of kube-proxy with nft 1.0.6.1, 1.1.2 or later"
 NFT_CRASH = Code(
     "nft_crash", WARNING, "nft 1.1.2 or later has written a set, in any table, that crashes the nft 1.0.6 in "
     "kube-proxy's image. kube-proxy then writes no rule",
-    "Declare these sets with typeof instead of type, or use an image of kube-proxy with nft 1.0.6.1, 1.1.2 or later")
+    f"Declare these sets with typeof instead of type, {_NEWER_IMAGE}")
 
 
 def _check(switch: Switch) -> Iterator[Finding]:
@@ -39,10 +41,13 @@ def _check(switch: Switch) -> Iterator[Finding]:
     text = "The nft 1.0.6 in kube-proxy's image crashes and writes no rule, because nft 1.1.2 or later has written "
     if own and not (running and running.mode == NFTABLES and last_sync(node)):
         yield NFT_CRASH.finding(f"{text}the table {TABLE}")._replace(
-            fix="Drain the node and run metal.nodenet.remove before kube-proxy starts, or use an image with nft "
-                "1.0.6.1, 1.1.2 or later")
-    if len(tables) > len(own):
-        yield NFT_CRASH.finding(f"{text}sets in {one_line(', '.join(one for one in tables if one not in own))}")
+            fix=f"Run kube_nat_chains with takeover: true, which repairs its sets, {_NEWER_IMAGE}")
+    calico = [table for table in tables if table.endswith(f" {CALICO_TABLE}")]
+    if calico:
+        yield NFT_CRASH.finding(f"{text}sets in {', '.join(calico)}")._replace(
+            fix=f"If the Calico modules have written them, run these again, which repairs them, {_NEWER_IMAGE}")
+    if others := [table for table in tables if table not in (*own, *calico)]:
+        yield NFT_CRASH.finding(f"{text}sets in {one_line(', '.join(others))}")
 
 
 CHECK = SwitchCheck(NFT_CRASH, (IPTABLES, IPVS, NFTABLES), _check)

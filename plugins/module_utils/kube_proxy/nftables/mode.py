@@ -33,6 +33,7 @@ from .desired import desired_for_node
 from .frontends import udp_frontends
 from .outlines import outlines
 from .read_options import node_port_cidrs, options_from_tables, versions_from_tables
+from .set_origin import set_origin
 
 
 class NftablesMode(WritableMode["NftablesPlan"]):
@@ -48,7 +49,8 @@ class NftablesMode(WritableMode["NftablesPlan"]):
         dataplane = NftablesDataplane(
             self.table, partial(_desired_table, source, runs_beside_proxy(params, node)), names.is_of_service,
             names.service_in, partial(other_proxies, node), source.warnings, node_addresses=source.node_addresses,
-            addresses=partial(known_addresses, params.pod_cidrs), replaces=replaces)
+            addresses=partial(known_addresses, params.pod_cidrs), replaces=replaces,
+            set_origin=partial(set_origin, node, params.takeover))
         if source.cluster is not None:
             dataplane = dataplane._replace(explain=partial(explain_tables, params, node))
         if params.conntrack_cleanup:

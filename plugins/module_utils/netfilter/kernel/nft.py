@@ -6,17 +6,18 @@
 from __future__ import annotations
 
 import errno
-import struct
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from ..errors import BackendError, NetfilterError, ToolError
+from ..errors import BackendError, NetfilterError, PlanError, ToolError
 from . import nf_tables as nf
 from .busy import contention
-from .busy.scope import Scope
+from .busy.scope import CopyError, Scope
+from .busy.set_renewal import renew_sets
 from .busy.tool_input import parse_script
 from .iptables import Iptables
+from .namespaces import run_in_new_network
 from .netlink import (
     NETLINK_NETFILTER,
     NFT_FAMILY_NUMBERS,
@@ -28,9 +29,8 @@ from .netlink import (
 )
 from .nft_messages import fields_of, number_of, read_rules
 from .process import find_tool
+from .set_forms import may_create_sets, without_safe_form, writes_unportable_sets
 
-#: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
-_TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
 _FAMILY_NAMES = {number: name for name, number in NFT_FAMILY_NUMBERS.items()}
 #: The kernel has no nftables, or this process may not use it.
 _UNAVAILABLE = (errno.EPROTONOSUPPORT, errno.EAFNOSUPPORT, errno.EOPNOTSUPP, errno.EINVAL, errno.EPERM)
@@ -75,12 +75,45 @@ class Nft:
                 raise ToolError(message, error.argv, error.rc, error.stderr) from None
             raise
 
-    def run(self, script: str) -> None:
-        """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed."""
-        if script:
-            transactions = contention.write([self._path, "-f", "-"], script, parse_script, 1)
-            self.transactions += transactions
-            Iptables.transactions += transactions
+    def run(self, script: str, warn: Callable[[str], None] | None = None) -> None:
+        """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed.
+
+        New sets get a form that older versions of nft can read. If that is impossible, it raises ``PlanError``. With
+        ``warn``, for rules that must come back in any case, it calls that function instead, and writes.
+        """
+        if not script:
+            return
+        argv = [self._path, "-f", "-"]
+        if may_create_sets(script) and writes_unportable_sets(self._path):
+            try:
+                self._count(contention.write_portably(argv, script, parse_script))
+                return
+            except CopyError as error:
+                if warn is None:
+                    raise PlanError(without_safe_form(error)) from None
+                warn(without_safe_form(error))
+        self._count(contention.write(argv, script, parse_script, 1))
+
+    def obstacle(self) -> str:
+        """Return why :meth:`run` would refuse to create sets; empty if nothing shows that it would."""
+        try:
+            run_in_new_network(lambda: None)
+        except OSError as error:
+            if writes_unportable_sets(self._path):
+                return without_safe_form(f"no network namespace can be prepared: {error}")
+        return ""
+
+    def renew_sets(self, family: str, table: str, names: Collection[str] | None) -> None:
+        """Give existing sets a form that older versions of nft can read. For the arguments, see ``set_renewal.py``."""
+        def count() -> None:
+            contention.note_transactions(1)
+            self._count(1)
+
+        renew_sets(family, table, names, count)
+
+    def _count(self, transactions: int) -> None:
+        self.transactions += transactions
+        Iptables.transactions += transactions
 
 
 def has_rules(family: str, table: str, chain: str) -> bool:
@@ -135,29 +168,6 @@ def nft_tables() -> list[str]:
         raise NetfilterError(f"the tables of nftables cannot be listed: {error}") from None
     return [f"{_FAMILY_NAMES.get(message[0])} {printable_name(fields_of(message)[nf.TABLE_NAME])}"
             for message in messages]
-
-
-def tables_of_newer_nft() -> list[str]:
-    """Return the tables with a set that crashes nft before 1.1.2, whichever table that nft works on.
-
-    Since 1.1.2, nft stores the type of keys and values as a kind of expression for which older versions have no code.
-    """
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            # A list of thousands of sets is never consistent on a busy node, and it still has nearly all of them.
-            messages, _consistent = link.dump_once(nf.GET_SET, _NFGENMSG)
-        sets = [(message[0], fields_of(message)) for message in messages]
-    except OSError:
-        return []
-    return sorted({f"{_FAMILY_NAMES.get(family)} {printable_name(fields[nf.TABLE_NAME])}" for family, fields in sets
-                   for kind, value in _user_data(fields.get(nf.SET_USER_DATA, b""))
-                   if kind in _TYPE_EXPRESSIONS and dict(_user_data(value)).get(0) == _CONSTANT})
-
-
-def _user_data(data: bytes) -> Iterator[tuple[int, bytes]]:
-    while len(data) >= 2:
-        yield data[0], data[2:2 + data[1]]
-        data = data[2 + data[1]:]
 
 
 def has_elements(family: str, table: str, name: str) -> bool | None:

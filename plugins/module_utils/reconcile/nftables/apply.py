@@ -39,7 +39,7 @@ class TableTool:
         ``generation``: that of nftables when the caller read the table.
         """
         self.family, self.name = family, name
-        self._nft, self._may_stay = nft, may_stay
+        self.nft, self._may_stay = nft, may_stay
         #: The generation when the table was read, without the transactions of this program.
         self._base = generation
 
@@ -51,23 +51,24 @@ class TableTool:
     def read(self) -> NftTable | None:
         """Return the table, None if it does not exist."""
         self._base = self._own_generation(current_generation())
-        text = self._nft.list_table(NFT_FAMILIES[self.family], self.name)
+        text = self.nft.list_table(NFT_FAMILIES[self.family], self.name)
         return None if text is None else parse_table(text)
 
     def plan(self, current: NftTable | None, desired: NftTable | None) -> TablePlan:
         """Return what changes the table from one state to another."""
         return plan_table(current, desired, self._may_stay)
 
-    def write(self, plan: TablePlan, plan_check: str = "") -> None:
+    def write(self, plan: TablePlan, plan_check: str = "", warn: Callable[[str], None] | None = None) -> None:
         """Carry out a plan. One transaction makes it effective. If the table changes meanwhile, plan again.
 
         ``plan_check``: the option that forbids to write more than this plan, if there is one.
+        ``warn``: see ``Nft.run``.
         """
         remaining = plan
         for _attempt in attempts():
             try:
                 for text in scripts(remaining, NFT_FAMILIES[self.family], self.name, self._may_stay):
-                    self._nft.run(text)
+                    self.nft.run(text, warn)
                 return
             except ToolError as error:
                 is_busy = isinstance(error, BusyError)
@@ -101,13 +102,13 @@ class TableTool:
 
     def _own_generation(self, generation: int | None) -> int | None:
         """Return a generation without the transactions of this program."""
-        return None if generation is None else generation - self._nft.transactions
+        return None if generation is None else generation - self.nft.transactions
 
-    def restore(self, before: NftTable | None, _notes: list[str]) -> list[str]:
+    def restore(self, before: NftTable | None, notes: list[str]) -> list[str]:
         """Change the table back to an earlier state. Return its label if it differed."""
         back = self.plan(self.read(), before)
         if back:
-            self.write(back)
+            self.write(back, warn=notes.append)
             self.verify(before)
         self.delete_unused_chains(back)
         return [self.label] if back or self.unused_chains(back) else []
@@ -127,7 +128,7 @@ class TableTool:
         for delay in _DELETION_DELAYS:
             time.sleep(delay)
             try:
-                self._nft.run(script)
+                self.nft.run(script)
                 return
             except ToolTimeoutError:
                 return

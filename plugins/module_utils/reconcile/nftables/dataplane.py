@@ -20,6 +20,7 @@ from ...trace.compare.traffic import KnownAddresses
 from ..context import RunContext
 from ..dataplane import Dataplane
 from ..differences import Differences
+from ..set_repair import SetOrigin
 from .apply import TableTool
 from .plan import NftablesPlan, TableState
 
@@ -49,6 +50,8 @@ class NftablesDataplane(NamedTuple):
     node_addresses: Sequence[str] = ()
     #: Add their cause to the differences by name, given the plan of each family.
     explain: Callable[[Differences, Mapping[str, TablePlan]], Differences] = lambda kinds, _plans: kinds
+    #: Return who has created the current sets of a family. None if they are not repaired.
+    set_origin: Callable[[str], SetOrigin] | None = None
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""

@@ -22,6 +22,7 @@ from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
 from ..failure import Undo
 from ..node_rules import read_node_rules
+from ..set_repair import SetRepair
 from .apply import TableTool
 
 if TYPE_CHECKING:
@@ -50,9 +51,11 @@ class NftablesPlan:
             self._plans = [(one.tool, one.tool.plan(one.current, one.desired)) for one in states]
         #: The plan for each family.
         self.tables = {tool.family: plan for tool, plan in self._plans}
+        self._repair = SetRepair(dataplane.table, self.tables, None, dataplane.set_origin, context)
+        self._warn = context.warn_instead_of_refusing()
 
     def __bool__(self) -> bool:
-        return any(plan for _tool, plan in self._plans)
+        return any(plan for _tool, plan in self._plans) or bool(self._repair)
 
     def summary(self) -> PlanSummary:
         """Return what the plan changes."""
@@ -67,13 +70,14 @@ class NftablesPlan:
     def diff(self) -> list[DiffEntry]:
         """Return the changes as a diff."""
         return [entry for tool, plan in self._plans for entry in table_diff(
-            plan, tool.label, self._dataplane.owner_of, self._options.diff_limit)]
+            plan, tool.label, self._dataplane.owner_of, self._options.diff_limit)] + self._repair.diff()
 
     def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
-        kinds = summarize_kinds((change.owner, change.removed, change.added) for _tool, plan in self._plans
-                                for change in owned_changes(plan, self._dataplane.owner_of))
-        return self._dataplane.explain(kinds, self.tables)
+        changes = [(change.owner, change.removed, change.added) for _tool, plan in self._plans
+                   for change in owned_changes(plan, self._dataplane.owner_of)]
+        kinds = summarize_kinds([*changes, *self._repair.changes()])
+        return self._dataplane.explain(kinds, self.tables) if changes or not self._repair else kinds
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
@@ -123,7 +127,9 @@ class NftablesPlan:
                 node.assume_table(one.tool.family, one.tool.name, one.desired, generation)
 
     def _generation(self) -> int | None:
-        """Return the generation of nftables; None if another program has changed it since the tables were read."""
+        """Return the generation of nftables; None if the next run must read the tables again."""
+        if self._repair.has_failed:
+            return None
         generation = current_generation()
         return generation if all(one.tool.is_untouched(generation) for one in self._states) else None
 
@@ -133,7 +139,7 @@ class NftablesPlan:
         with self._timer.phase("apply"):
             for tool, plan in plans:
                 undos.append(Undo(tool.label, partial(tool.restore, plan.before)))
-                tool.write(plan, self._options.plan_check)
+                tool.write(plan, self._options.plan_check, self._warn)
         if self._options.verify:
             with self._timer.phase("verify"):
                 for tool, plan in plans:
@@ -141,4 +147,7 @@ class NftablesPlan:
         result = summarize()
         for tool, plan in plans:
             tool.delete_unused_chains(plan)
+        if self._repair:
+            with self._timer.phase("apply"):
+                self._repair.apply(self._states[0].tool.nft)
         return result

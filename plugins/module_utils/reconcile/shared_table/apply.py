@@ -38,7 +38,7 @@ class SharedTableTool:
 
     def __init__(self, name: str, generation: int | None = None) -> None:
         """``generation``: that of nftables from before the caller read the tables."""
-        self.name, self._nft = name, Nft()
+        self.name, self.nft = name, Nft()
         #: The generation when the tables were read, without the transactions of this object.
         self._base = generation
 
@@ -49,7 +49,7 @@ class SharedTableTool:
     def plan(self, parts: Mapping[str, DesiredPart]) -> dict[str, PartPlan]:
         """Read the tables, and return what gives them the desired parts."""
         self._base = self._generation()
-        texts = {family: self._nft.list_table(NFT_FAMILIES[family], self.name) for family in parts}
+        texts = {family: self.nft.list_table(NFT_FAMILIES[family], self.name) for family in parts}
         return {family: plan_part(None if text is None else parse_table(text), parts[family], self.label(family))
                 for family, text in texts.items()}
 
@@ -59,13 +59,14 @@ class SharedTableTool:
 
     def _generation(self) -> int | None:
         generation = current_generation()
-        return None if generation is None else generation - self._nft.transactions
+        return None if generation is None else generation - self.nft.transactions
 
-    def write(self, plans: Plans, before_write: Callable[[Plans], None] = lambda _plans: None) -> Plans:
+    def write(self, plans: Plans, before_write: Callable[[Plans], None] = lambda _plans: None,
+              warn: Callable[[str], None] | None = None) -> Plans:
         """Carry out the plans in one transaction, and return them.
 
         If another program has changed nftables since they were made, they are made again. ``before_write`` gets the
-        plans that are about to be written. It raises an exception to prevent that.
+        plans that are about to be written. It raises an exception to prevent that. ``warn``: see ``Nft.run``.
         """
         parts = {family: plan.part for family, plan in plans.items()}
         failed_scripts: list[str] = []
@@ -82,7 +83,7 @@ class SharedTableTool:
             before_write(plans)
             try:
                 for text in scripts:
-                    self._nft.run(text)
+                    self.nft.run(text, warn)
             except BusyError:
                 continue
             except ToolError:
@@ -129,7 +130,7 @@ class SharedTableTool:
         """
         plans = self.plan(parts)
         if any(plans.values()):
-            self.write(plans)
+            self.write(plans, warn=notes.append)
             self.verify(plans)
         notes += [warning for plan in plans.values() for warning in plan.warnings]
         return [self.label(family) for family, plan in plans.items() if plan]

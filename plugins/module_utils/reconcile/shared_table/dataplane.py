@@ -23,6 +23,7 @@ from ...trace.compare.address_names import AddressName
 from ...trace.evaluate.rule_set import RuleSet
 from ..context import RunContext
 from ..dataplane import Dataplane
+from ..set_repair import SetOrigin
 from .apply import SharedTableTool
 from .plan import SharedTablePlan
 
@@ -45,6 +46,8 @@ class SharedTableDataplane(NamedTuple):
     address_names: Callable[[RuleSet, RuleSet], Sequence[AddressName]] = lambda _before, _after: ()
     #: iptables rules for the same purpose. They are removed when the desired state is complete.
     replaces: Dataplane | None = None
+    #: Return who has created the current sets of a family. None if they are not repaired.
+    set_origin: Callable[[str], SetOrigin] | None = None
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text: the table of a node that has nothing else."""

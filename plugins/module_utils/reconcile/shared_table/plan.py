@@ -22,6 +22,7 @@ from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
 from ..failure import Undo
 from ..node_rules import for_trace, read_node_rules
+from ..set_repair import SetRepair
 from .apply import Plans, SharedTableTool
 
 if TYPE_CHECKING:
@@ -43,9 +44,12 @@ class SharedTablePlan:
         self.parts, self.table_name = parts, tool.name
         self._tool, self._dataplane, self._context = tool, dataplane, context
         context.warnings += [warning for plan in parts.values() for warning in plan.warnings]
+        self._repair = SetRepair(tool.name, {family: plan.changes for family, plan in parts.items()},
+                                 {family: plan.part.owns_set for family, plan in parts.items()}, dataplane.set_origin,
+                                 context)
 
     def __bool__(self) -> bool:
-        return any(self.parts.values())
+        return any(self.parts.values()) or bool(self._repair)
 
     def summary(self) -> PlanSummary:
         """Return what the plan changes."""
@@ -59,13 +63,15 @@ class SharedTablePlan:
 
     def diff(self) -> list[DiffEntry]:
         """Return the changes as a diff."""
-        return [entry for family, plan in self.parts.items() for entry in table_diff(
+        entries = [entry for family, plan in self.parts.items() for entry in table_diff(
             plan.changes, self._tool.label(family), self.service_of, self._context.options.diff_limit)]
+        return [*entries, *self._repair.diff()]
 
     def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
-        return summarize_kinds((change.owner, change.removed, change.added) for plan in self.parts.values()
-                               for change in owned_changes(plan.changes, self.service_of))
+        changes = [(change.owner, change.removed, change.added) for plan in self.parts.values()
+                   for change in owned_changes(plan.changes, self.service_of)]
+        return summarize_kinds([*changes, *self._repair.changes()])
 
     def service_of(self, rule: str) -> str:
         """Return an empty text: no rule of a shared table belongs to a service."""
@@ -117,8 +123,14 @@ class SharedTablePlan:
 
     def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write all families in one transaction and verify them. Return the result of ``summarize``."""
-        if not self:
-            return summarize()
+        if any(self.parts.values()):
+            self._write(undos)
+        if self._repair:
+            with self._context.timer.phase("apply"):
+                self._repair.apply(self._tool.nft)
+        return summarize()
+
+    def _write(self, undos: list[Undo]) -> None:
         tool, options, timer = self._tool, self._context.options, self._context.timer
 
         def before_write(plans: Plans) -> None:
@@ -130,12 +142,11 @@ class SharedTablePlan:
                               partial(tool.undo, plans)))
 
         with timer.phase("apply"):
-            written = tool.write(self.parts, before_write)
+            written = tool.write(self.parts, before_write, self._context.warn_instead_of_refusing())
         if options.verify:
             with timer.phase("verify"):
                 self._context.warnings += tool.verify({family: plan or written[family]
                                                        for family, plan in self.parts.items()})
-        return summarize()
 
 
 def _hash(plans: Plans) -> str:

@@ -96,8 +96,20 @@ def write(argv: Sequence[str], text: str, parse: Callable[[str], Sequence[TableI
             _run_directly(argv, text, _LAST_PATIENCE, f". A private copy of the rules did not help: {error}")
     else:
         _run_directly(argv, text, _WRITE_PATIENCE)
-    _activity.own_transactions += transactions
+    note_transactions(transactions)
     return transactions
+
+
+def write_portably(argv: Sequence[str], text: str, parse: Callable[[str], Sequence[TableInput]]) -> int:
+    """Like :func:`write`, but always through a copy, which gives sets their portable form. Raises ``CopyError``."""
+    transactions = write_through_copy(argv, text, parse(text))
+    note_transactions(transactions)
+    return transactions
+
+
+def note_transactions(count: int) -> None:
+    """Count transactions as those of this program."""
+    _activity.own_transactions += count
 
 
 def _run_directly(argv: Sequence[str], text: str | None, patience: int,

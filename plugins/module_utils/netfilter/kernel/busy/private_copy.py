@@ -46,7 +46,7 @@ _UNUSED_HANDLE = 2**62
 _Result = TypeVar("_Result")
 
 
-class _Original(NamedTuple):
+class OriginalTable(NamedTuple):
     """A table of the node."""
 
     scope: Scope
@@ -56,7 +56,7 @@ class _Original(NamedTuple):
 
 def read_copy(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> ToolResult:
     """Run a command that changes nothing. Raises ``ToolError`` and ``CopyError``."""
-    with _read_node(scopes, text or "") as (originals, stand_ins):
+    with read_node(scopes, text or "") as (originals, stand_ins):
         return _in_copy(originals, stand_ins, lambda _link: run_tool(argv, text))
 
 
@@ -65,7 +65,7 @@ def write_through_copy(argv: Sequence[str], text: str, inputs: Sequence[TableInp
 
     A ``BusyError`` means that nothing was written, because the node has changed in a way that outdates the input.
     """
-    with _read_node([asked.scope() for asked in inputs], text) as (originals, stand_ins):
+    with read_node([asked.scope() for asked in inputs], text) as (originals, stand_ins):
         by_table = _in_copy(originals, stand_ins, lambda link: _record(link, originals, argv, text))
         messages: list[Message] = []
         for asked, original, changes in zip(inputs, originals, by_table):
@@ -75,7 +75,7 @@ def write_through_copy(argv: Sequence[str], text: str, inputs: Sequence[TableInp
                                 f"{asked.family} {asked.table}, which its input does not ask for", argv, _REFUSED)
             messages += [*_flushes(asked, original.reader.table), *changes]
         if messages:
-            _commit(messages, inputs, originals, argv)
+            commit(messages, inputs, originals, argv)
         return 1 if messages else 0
 
 
@@ -90,13 +90,14 @@ def _as_copy_error(step: str) -> Iterator[None]:
 
 
 @contextmanager
-def _read_node(scopes: Sequence[Scope], text: str) -> Iterator[tuple[list[_Original], StandIns]]:
+def read_node(scopes: Sequence[Scope], text: str) -> Iterator[tuple[list[OriginalTable], StandIns]]:
     """Read the tables, and watch them until the block ends. ``text``: the input of the tool."""
     with ExitStack() as sockets:
         with _as_copy_error("the rules cannot be read over netlink"):
             link = sockets.enter_context(Netlink(NETLINK_NETFILTER))
-            originals = [_Original(scope, TableReader(link, scope),
-                                   sockets.enter_context(ChangeMonitor(scope.family, scope.table))) for scope in scopes]
+            originals = [OriginalTable(scope, TableReader(link, scope),
+                                       sockets.enter_context(ChangeMonitor(scope.family, scope.table)))
+                         for scope in scopes]
             ipsets = _read_consistently(link, originals)
             if not ipsets and "-m set " in text:
                 ipsets = read_ipsets(link)
@@ -104,7 +105,7 @@ def _read_node(scopes: Sequence[Scope], text: str) -> Iterator[tuple[list[_Origi
         yield originals, stand_ins
 
 
-def _read_consistently(link: Netlink, originals: Sequence[_Original]) -> Mapping[int, Fields]:
+def _read_consistently(link: Netlink, originals: Sequence[OriginalTable]) -> Mapping[int, Fields]:
     """Read the tables as they are at one moment, and return the ipsets that their rules use.
 
     The kernel keeps an ipset while a rule uses it. So the list of ipsets fits each rule that was read before it and
@@ -126,7 +127,7 @@ def _read_consistently(link: Netlink, originals: Sequence[_Original]) -> Mapping
     raise CopyError(gave_up(f"table {scope.family} {scope.table}"))
 
 
-def _in_copy(originals: Sequence[_Original], stand_ins: StandIns, action: Callable[[Netlink], _Result]) -> _Result:
+def _in_copy(originals: Sequence[OriginalTable], stand_ins: StandIns, action: Callable[[Netlink], _Result]) -> _Result:
     """Return what an action returns in a new namespace with these tables."""
     def load_and_run() -> _Result:
         with _as_copy_error("the kernel refuses the copy"), Netlink(NETLINK_NETFILTER) as link:
@@ -190,7 +191,7 @@ def _with_handles_of_copy(text: str, handles: Mapping[tuple[str, str], _RuleHand
     return _RULE_COMMAND.sub(translate, text)
 
 
-def _record(link: Netlink, originals: Sequence[_Original], argv: Sequence[str], text: str) -> list[list[Message]]:
+def _record(link: Netlink, originals: Sequence[OriginalTable], argv: Sequence[str], text: str) -> list[list[Message]]:
     """Run a tool in the copy, and return for each table the messages that make the same change on the node."""
     on_node = {(original.scope.family, original.scope.table): original.reader.table for original in originals}
     readers = {place: TableReader(link, Scope(*place)) for place in on_node}
@@ -211,8 +212,8 @@ def _flushes(asked: TableInput, table: RawTable) -> list[Message]:
             for name in sorted(asked.flushed_chains) if name in table.chains]
 
 
-def _commit(messages: Sequence[Message], inputs: Sequence[TableInput], originals: Sequence[_Original],
-            argv: Sequence[str]) -> None:
+def commit(messages: Sequence[Message], inputs: Sequence[TableInput], originals: Sequence[OriginalTable],
+           argv: Sequence[str]) -> None:
     """Send a transaction to the node. Raises ``ToolError`` if nothing was written.
 
     Rules are named by their handles, so other programs may add and delete their own rules in the same chains.

@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Compute the netlink messages that change one state of a table into another.
 
-What both states have is identified by its handle and gets no message. So foreign rules are never written.
+What both states have is identified by its handle and gets no message. So foreign rules are never written. Each
+new set gets the form that older versions of nft can read (``set_forms.py``).
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from ..nft_messages import (
     targets_of,
     value_of,
 )
+from ..set_forms import portable_user_data
 from .raw_table import RawChain, RawSet, RawTable
 
 _NEW = nf.CREATE | nf.EXCLUSIVE
@@ -135,8 +137,10 @@ class Transaction:
 
     def _new_set(self, new_set: RawSet, name: bytes, set_id: int) -> Iterator[Message]:
         selector = attribute(nf.SET_NAME, name)
-        yield self._message(nf.NEW_SET, _NEW, selector + number(nf.SET_ID, set_id)
-                            + encode(new_set.fields, *_SET_DECLARATION))
+        fields = dict(new_set.fields)
+        if user_data := portable_user_data(fields.pop(nf.SET_USER_DATA, b"")):
+            fields[nf.SET_USER_DATA] = user_data
+        yield self._message(nf.NEW_SET, _NEW, selector + number(nf.SET_ID, set_id) + encode(fields, *_SET_DECLARATION))
         yield from self._elements(nf.NEW_ELEMENTS, selector + number(nf.ELEMENTS_SET_ID, set_id),
                                   map(encode, new_set.elements.values()))
 
