@@ -129,6 +129,12 @@ options:
         RV(not_compared) if their file is missing.
       - The file name is the default for the option C(node_name).
     type: path
+  blanks:
+    description:
+      - The places in the task or in the variables of a role that have null or an empty text.
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: list
+    elements: dict
 attributes:
   check_mode:
     support: full
@@ -139,6 +145,13 @@ attributes:
       lines are included.
   platform:
     platforms: linux
+notes:
+  - Null means that an option or a field is not set. The task fails before it writes if a null or an empty text, at any
+    depth, replaces a value of the last run and so removes or changes a rule or lifts a restriction. To make such a
+    change, leave the option or field out. A null that the last run had, too, keeps its meaning.
+  - C([]) is a list without items, so it removes all entries of that list. There are exceptions. For C(cluster) and
+    O(families) it means not set, and with C(nodeport_addresses=[]) all addresses accept connections to node ports.
+  - An empty text as a list, and null as an item of a list, are errors.
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend, and C(ipset) for the sets of Calico. For

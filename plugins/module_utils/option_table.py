@@ -16,10 +16,19 @@ from typing import Any, TypeVar
 #: The value that asks for detection. Most detected options have no value instead.
 AUTO = "auto"
 
-#: Lists that select what a run reads or manages. No run has none of these, so an empty list is not set.
-_SELECTIONS = ("cluster", "families")
+#: The values besides null that mean "not set", because no run can have them. The roles have them as defaults.
+_NOT_SET: Mapping[str, tuple[Any, ...]] = {"cluster": ("", []), "families": ([],)}
+#: The same only for variables. In a task, such a text is checked like any other.
+_NOT_SET_IN_VARIABLES = ("node_name", "saves", "guard")
 
 _Table = TypeVar("_Table", bound="OptionTable")
+
+
+def is_set(name: str, value: Any, is_variable: bool = False) -> bool:
+    """Return whether an option has a value. ``agent/lost_values.py`` judges the effect of one that has lost it."""
+    if is_variable and name in _NOT_SET_IN_VARIABLES:
+        return bool(value)
+    return value is not None and value not in _NOT_SET.get(name, ())
 
 
 def given_options(spec: Mapping[str, Mapping[str, Any]], params: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
@@ -30,17 +39,17 @@ def given_options(spec: Mapping[str, Mapping[str, Any]], params: Mapping[str, An
     """
     given = {}
     for name, value in params.items():
-        # An empty text was the default of the roles' variables for the cluster file.
-        is_unset = value is None or (name in _SELECTIONS and value == []) or (name == "cluster" and value == "")
         # Ansible reports an unknown option.
         if name not in spec:
             given[name] = value
-        elif not is_unset:
+        elif is_set(name, value):
             given[name] = _given_value(spec[name], value, f"{prefix}{name}")
     return given
 
 
 def _given_value(spec: Mapping[str, Any], value: Any, place: str) -> Any:
+    if spec.get("type") == "dict" and isinstance(value, str) and not value.strip():
+        raise ValueError(f"{place}: {str(value)!r} is not a dictionary. Give it a value, or remove it")
     if spec.get("type") != "list":
         has_suboptions = "options" in spec and isinstance(value, Mapping)
         return given_options(spec["options"], value, f"{place}.") if has_suboptions else value
@@ -51,7 +60,8 @@ def _given_value(spec: Mapping[str, Any], value: Any, place: str) -> Any:
     for index, item in enumerate(value):
         if item is None:
             raise ValueError(f"{place}[{index}]: the item is null. Give it a value, or remove it")
-    return [_given_value({**spec, "type": "dict"}, item, f"{place}[{index}]") for index, item in enumerate(value)]
+    return [_given_value({**spec, "type": spec.get("elements")}, item, f"{place}[{index}]")
+            for index, item in enumerate(value)]
 
 
 class Option:

@@ -35,8 +35,8 @@ options:
     description:
       - BGPConfiguration object, or a list or List of such objects. The module blocks the service addresses of the
         object with the name C(default).
-      - Like Felix, the module ignores the whole object if one of its ranges has host bits, as in C(192.0.2.130/26).
-        It then blocks nothing, and warns. This also applies to O(cluster).
+      - A range with host bits, such as C(192.0.2.130/26), is an error here and in O(cidrs). If the object in O(cluster)
+        has one, the module ignores that whole object, like Felix. It then blocks nothing, and warns.
     type: raw
   exclusive:
     description:

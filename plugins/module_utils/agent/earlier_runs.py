@@ -69,6 +69,9 @@ def write_option_records(module: str, records: Mapping[str, Any]) -> None:
     """Restore what :func:`read_option_records` has returned."""
     for kind in _RECORDS:
         write_runtime_file(f"{kind}-{module}", records.get(kind, {}))
+    # The values of the undone run are outdated. Its blanks were judged against the restored rules.
+    blanks = read_runtime_file(f"input-{module}").get("blanks")
+    write_runtime_file(f"input-{module}", {"blanks": blanks} if blanks else {})
 
 
 def _recorded(module: str) -> frozenset[str]:

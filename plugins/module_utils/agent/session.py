@@ -32,6 +32,7 @@ from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
 from .lock import locked
+from .lost_values import BlankJudge, record_input
 from .option_changes import option_changes
 from .result_cache import ResultCache, is_cacheable
 
@@ -51,9 +52,8 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
         if not options.check_mode:
             finish_confirmation(state_dir)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
-        # No variable may keep the detection, so that the session can release its objects.
         with later_changes.withdrawn_if_undone(state_dir, module.name):
-            return _Session(module, detect_options(module, params, context, earlier), state_dir, context).run()
+            return _Session(module, params, earlier, state_dir, context).run()
 
 
 def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:
@@ -64,10 +64,12 @@ def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.A
 
 
 class _Session:
-    """One run on a node, after its options were detected. The caller holds the lock."""
+    """One run on a node. The caller holds the lock."""
 
-    def __init__(self, module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions],
+    def __init__(self, module: ModuleDefinition[ModuleOptions], task: ModuleOptions, earlier: EarlierRuns,
                  state_dir: StateDir, context: RunContext) -> None:
+        detection = detect_options(module, task, context, earlier)
+        self._task, self._earlier = task, earlier
         self._module, self._detection, self._state_dir = module, detection, state_dir
         self._context = context.with_options(detection.run_options)
         self._params, self._options = detection.params, self._context.options
@@ -85,6 +87,8 @@ class _Session:
     def _carry_out(self) -> RunResult:
         if self._detection.unknown:
             raise NetfilterError(self._detection.unknown)
+        if self._task.blanks:
+            BlankJudge(self._module, self._task, self._earlier, self._detection, self._context).judge(self._stored)
         options, cache = self._options, self._cache()
         result = self._cached_result(cache) or self._reconcile()
         if self._remembered is None:
@@ -167,6 +171,7 @@ class _Session:
         """Record what later runs need to know of a run whose desired state the node now has."""
         detection, stored = self._detection, self._stored
         record_run(stored.module, detection)
+        record_input(stored.module, self._task, detection.params)
         if detection.record:
             record_entries(self._state_dir, stored.module, detection.record(), stored.params is not None)
 

@@ -13,10 +13,12 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..agent.entry_session import run_entry_session
 from ..agent.session import run_session
+from ..blanks import is_blank, read_blanks
+from ..cluster.fields import ObjectError
 from ..cluster.input import with_one_file
 from ..finding import text_of
 from ..kube_proxy.unnamed_services import unnamed_removals
-from ..messages import printable
+from ..messages import first_names, printable
 from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
@@ -53,10 +55,7 @@ def _future_node(options: ModuleOptions) -> CheckModeState | None:
 def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
          warnings: list[str]) -> dict[str, Any]:
     options = definition.options.from_params(with_one_file(params), check_mode)
-    inputs = options.INPUTS
-    if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
-        # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
-        raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
+    _check_input(options)
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     try:
@@ -66,6 +65,24 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
             context.warnings += future_node.package_warnings(result.plans[0].name)
         if options.state == "absent" and params.get("services"):
             context.warnings += unnamed_removals(params["services"], result.plans)
+    except ObjectError as error:
+        raise _with_blanks(error, options) from None
     finally:
         warnings.extend(printable(text_of(warning)) for warning in context.warnings)
     return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
+
+
+def _check_input(options: ModuleOptions) -> None:
+    inputs = options.INPUTS
+    if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
+        # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
+        raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
+
+
+def _with_blanks(error: ObjectError, options: ModuleOptions) -> ValueError:
+    """Return an error about a field that also names the variable, if a blank is its cause."""
+    names = [blank.name for blank in read_blanks(options.blanks) if blank.is_nested
+             and next(key for key in reversed(blank.path) if isinstance(key, str)) in error.field]
+    if not names or not is_blank(error.value):
+        return error
+    return ValueError(f"{error}. Give {first_names(names)} a value")

@@ -224,6 +224,7 @@ class FloatingIPOptions(NatOptions):
     """Options of ``floating_ip``."""
 
     INPUTS = ("mappings", "objects", "cluster")
+    LIMITS = ("enabled",)
 
     mappings: Sequence[object] | None = option("list", elements="dict", options={
         "external": {"type": "str", "required": True}, "internal": {"type": "str", "required": True},
@@ -284,6 +285,8 @@ class HostAddress(TypedDict):
 @dataclass(frozen=True)
 class HostIPOptions(CalicoOptions):
     """Options of ``calico_host_ips``."""
+
+    LIMITS = ("addresses", "workload_prefixes", "exclude_interfaces")
 
     addresses: Sequence[HostAddress] | None = option("list", elements="dict", options={
         "address": {"type": "str", "required": True}, "interface": {"type": "str", "required": True}})

@@ -39,6 +39,7 @@ class ProxyParams(ModuleOptions):
     """What a task asks for. ``ProxyOptions`` combines it with the node. Detected options have kube-proxy's defaults."""
 
     INPUTS = ("cluster", "services")
+    LIMITS = ("allowed_external_ips", "nodeport_addresses", "localhost_nodeports", "feature_gates", "node_addresses")
 
     services: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     endpoint_slices: Sequence[dict[str, Any]] | None = option("list", elements="dict")

@@ -39,6 +39,8 @@ class RunOptions(OptionTable):
     expect_plan: str | None = option("str")
     refuse: Sequence[str] = option("list", [], elements="str", choices=REFUSABLE)
     saves: str | None = option("path")
+    #: See ``blanks.py``.
+    blanks: Sequence[Mapping[str, Any]] | None = option("list", elements="dict")
 
     def check_run(self) -> None:
         """Raise ``NetfilterError`` if no run is possible with these options."""
@@ -80,6 +82,8 @@ class ModuleOptions(RunOptions):
     review: bool = False
     #: A run that computes rules needs exactly one of these options. Empty if it needs none.
     INPUTS: ClassVar[tuple[str, ...]] = ()
+    #: The options that restrict what gets rules. Without their values, a node has more rules.
+    LIMITS: ClassVar[tuple[str, ...]] = ()
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:

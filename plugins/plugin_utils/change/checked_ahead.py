@@ -13,8 +13,10 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible.errors import AnsibleError
+from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
+from ...module_utils.commands.arguments import ARGUMENTS
 from ..common.settings import KUBE_PROXY, Options, Variables
 
 
@@ -49,6 +51,24 @@ class CheckedAhead:
                 return self.waiting.pop(module)
         result = action.run_module(options, variables)
         return Checked(options.values, action.sent_arguments, result)
+
+    def check_blanks(self, action: Any, module: str, variables: Mapping[str, Any]) -> None:
+        """Before the first module writes, raise ``AnsibleActionFail`` if a later one has blanks and would fail."""
+        position = self._modules.index(module)
+        # Tags can leave out kube-proxy's module.
+        if not set(self._modules[:position]) <= {KUBE_PROXY}:
+            return
+        later = {name: options for other in self._modules[position + 1:]
+                 for name, options in self._later_options([other]).items() if "blanks" in options.values}
+        for name, options in later.items():
+            # These two judge a plan that may depend on what the earlier modules write.
+            options.values.pop("refuse", None)
+            options.values.pop("expect_plan", None)
+            if errors := ArgumentSpecValidator(**ARGUMENTS[name]).validate(options.values).error_messages:
+                raise AnsibleActionFail(f"{name}: {options.name_variables('; '.join(errors))}")
+        for name, checked in (action.check_modules(later, variables) if later else {}).items():
+            if checked.result.get("failed"):
+                raise AnsibleActionFail(f"{name}: {checked.result.get('msg')}")
 
     def _later_options(self, modules: Sequence[str]) -> dict[str, Options]:
         options = {}

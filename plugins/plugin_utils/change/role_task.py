@@ -24,10 +24,15 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     def run_module(options: Options) -> dict[str, Any]:
         modules = _modules_of_role(module, variables)
         is_alone = modules == [KUBE_PROXY]
+
+        def guess_options(name: str) -> Options:
+            return review.adjust(task_options(name, {}, assume_results(
+                variables.of_values({**ROLE_DEFAULTS, **variables.raw}), modules)))
+
+        ahead = CheckedAhead(modules, guess_options)
         if not review.is_open:
+            ahead.check_blanks(action, module, variables.raw)
             return dict(action.run_module(review.adjust(options), variables.raw))
-        ahead = CheckedAhead(modules, lambda name: review.adjust(task_options(name, {}, assume_results(
-            variables.of_values({**ROLE_DEFAULTS, **variables.raw}), modules))))
         ahead.waiting = review.checked_ahead()
         _options, sent, result = ahead.check(action, module, review.adjust(options), variables.raw)
         review.record(module, sent, result, ahead.waiting)

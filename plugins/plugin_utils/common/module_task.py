@@ -16,16 +16,18 @@ from .near_misses import refuse_near_misses
 from .report.diff import with_explained_diff
 from .report.pending import note_recorded
 from .report.results import UNREACHABLE, Recorder, without_index
-from .settings import CALICO_MODULES, Options, Variables, is_switched_on, task_options
+from .settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
 from .task_result import shown_as_skipped
 from .unknown_variables import warn_about_unknown
-from .variable_values import check_module_values
+from .variable_values import check_module_values, warn_about_unused_entries
 
 
 def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]]) -> dict[str, Any]:
     """Return the result of a task. ``task``: Ansible's object. ``run_module`` runs the module on the node."""
     warn_about_unknown(variables.raw)
     module = task.action.rpartition(".")[2]
+    if module == KUBE_PROXY and variables.get("nodenet_node_options"):
+        warn_about_unused_entries(variables)
     try:
         if not is_switched_on(module, variables):
             return {"changed": False, **shown_as_skipped(), "skip_reason": "a variable has switched the module off"}

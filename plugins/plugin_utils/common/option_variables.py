@@ -13,6 +13,8 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from ...module_utils.blanks import read_blanks
+
 #: The parts of a module's result that contain messages.
 _MESSAGES = ("msg", "warnings", "exception", "not_compared")
 #: A word that can be an option. Without an underscore, it counts only where it cannot be a word of the sentence.
@@ -32,7 +34,10 @@ def name_inputs(message: str, names: Mapping[str, str], values: Mapping[str, Any
         options = [option for option in match[1].split(", ") if option != "cluster"]
         if not {"cluster", *options} <= names.keys():
             return match[0]
-        text = f"there is no input. Set {names['cluster']} or {names[options[0]]}"
+        blanks = [blank.describe() for blank in read_blanks(values.get("blanks"))
+                  if blank.option in match[1].split(", ")]
+        text = f"{' and '.join(blanks)}, so " if blanks else ""
+        text += f"there is no input. Set {names['cluster']} or {names[options[0]]}"
         if names["cluster"] == "node_cluster":
             text += " in the inventory. Only the playbooks also take nodenet_cluster_file and nodenet_cluster_api"
         return f"{text}. To remove the last entry of a node, set {names[options[0]]}: []"

@@ -21,13 +21,15 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.blanks import Blank, is_blank
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ...module_utils.messages import short_repr
-from ...module_utils.option_table import given_options
+from ...module_utils.option_table import given_options, is_set
 from ...module_utils.state_dir import DEFAULT_PATH
 from .arguments import given_arguments
-from .entry_lists import join_entries, parts_of
+from .blank_variables import blanks_in, is_role_default
+from .entry_lists import SEPARATOR, join_entries, parts_of
 from .kubespray import kubespray_options
 from .option_variables import name_inputs, replacing_options
 from .references import missing_facts
@@ -50,11 +52,9 @@ OF_NODE_CLUSTER = "of_node_cluster"
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
-_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive")
+_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
-#: Options for which the variables of the roles have an empty text as their default.
-_UNSET_IF_EMPTY = ("node_name", "saves", "guard")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
 _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
@@ -141,6 +141,8 @@ class _Given(NamedTuple):
     value: Any
     #: See ``EntryList``.
     places: Mapping[str, str] = {}
+    #: The variables that would give a value or entries, if they were not blank.
+    blank_names: Collection[str] = ()
 
 
 def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
@@ -151,6 +153,7 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
     options = Options({**arguments, **given.values}, given.variables).given(module)
     if module in (*ARGUMENTS, "nftables_readiness"):
         options.values.update(kubespray_options(options.values, variables.get))
+    _add_blanks(options, _blanks_of_task(module, {name: arguments[name] for name in arguments.keys() - given.values}))
     return options
 
 
@@ -183,9 +186,11 @@ def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Varia
     was_stored = is_node and module in (variables.raw.get(STORED_BEFORE) or {}).get("stored", ())
     if was_stored:
         variables = variables.with_values({"fleet_updates_stored": True})
-    given = _role_options(module, variables, is_node)
+    given, blanks = _role_options(module, variables, is_node)
     options = Options({**Options(dict(arguments), {}).given(module).values, **given.values}, given.variables)
     options.values.pop("exclusive", None)
+    of_defaults = {name: arguments[name] for name in arguments.keys() - {"exclusive", *given.values}}
+    _add_blanks(options, [*blanks, *_blanks_of_task(module, of_defaults)])
     if variables.get("fleet_removes"):
         options.values["remember"] = was_stored
     if is_node:
@@ -204,7 +209,7 @@ def snapshot_options(arguments: Mapping[str, Any], variables: Variables) -> Opti
 
 def audit_options(module: str, variables: Variables) -> Options:
     """Return the options that the role ``node`` would pass to a module, without those that only concern writing."""
-    options = _role_options(module, variables, is_node=True, without=_OF_WRITING)
+    options, _blanks = _role_options(module, variables, is_node=True, without=_OF_WRITING)
     return Options(_with_a_value({**options.values, **kubespray_options(options.values, variables.get)}),
                    options.variables)
 
@@ -251,9 +256,11 @@ def _role_names(module: str, option: str) -> list[str]:
     return ["calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"]
 
 
-def _role_options(module: str, variables: Variables, is_node: bool, without: Collection[str] = ()) -> Options:
+def _role_options(module: str, variables: Variables, is_node: bool,
+                  without: Collection[str] = ()) -> tuple[Options, list[Blank]]:
     values: dict[str, Any] = {}
     sources: dict[str, str] = {}
+    blanks: list[Blank] = []
     for option, names in role_variables(module).items():
         if option in without:
             continue
@@ -261,17 +268,39 @@ def _role_options(module: str, variables: Variables, is_node: bool, without: Col
             # Modules, guard and node agent share one state directory.
             names = [*(name for name in names if option != "state_dir" or name in variables.extra),
                      NODE_VARIABLES[option]]
-        given = _option_value(names, variables, ARGUMENTS[module]["argument_spec"][option])
+        spec = ARGUMENTS[module]["argument_spec"][option]
+        given = _option_value(names, variables, spec)
         if given.variable.endswith("_expect_plans"):
             given = given._replace(value=_plan_of(module, given.variable, given.value))
         values[option] = given.value
         sources.update({option: given.variable, **given.places})
+        if option not in _OF_WRITING:
+            blanks += _blanks_of_variables(option, spec, given, variables)
     values = Options(_with_a_value(values), sources).given(module).values
     if _has_inline_data(module, values):
         values.pop("cluster", None)
     if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
         values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
-    return Options(values, sources)
+    return Options(values, sources), blanks
+
+
+def _blanks_of_variables(option: str, spec: Mapping[str, Any], given: _Given, variables: Variables) -> list[Blank]:
+    is_part = bool(parts_of(given.variable.partition(SEPARATOR)[0], variables.raw))
+    blanks = [Blank(name, [option], variables.read(name) is None, is_part) for name in given.blank_names
+              if not is_role_default(name, variables.raw[name])]
+    nested = blanks_in(option, spec, given.value, {option: given.variable, **given.places})
+    return [*blanks, *(blank for blank in nested if blank.is_nested)]
+
+
+def _blanks_of_task(module: str, arguments: Mapping[str, Any]) -> list[Blank]:
+    specs = ARGUMENTS[module]["argument_spec"] if module in ARGUMENTS else {}
+    return [blank for option in sorted(arguments.keys() & specs.keys() - {"blanks", *_OF_WRITING})
+            for blank in blanks_in(option, specs[option], arguments[option], {})]
+
+
+def _add_blanks(options: Options, blanks: Iterable[Blank]) -> None:
+    if items := [blank._asdict() for blank in blanks]:
+        options.values["blanks"] = items
 
 
 def _has_inline_data(module: str, values: Mapping[str, Any]) -> bool:
@@ -282,21 +311,25 @@ def _has_inline_data(module: str, values: Mapping[str, Any]) -> bool:
 
 def _option_value(names: list[str], variables: Variables, spec: Mapping[str, Any]) -> _Given:
     name, value = _first_set(names, variables)
+    parts = {part: variables.read(part) for part in parts_of(name, variables.raw)}
+    consulted = [*names[:names.index(name) + 1], *parts]
+    if name == "node_labels":
+        consulted.append("node_zone")
+    blank_names = [other for other in consulted if other in variables.raw and is_blank(variables.read(other))]
     if name == "node_labels" and (zone := variables.read("node_zone")):
-        return _Given("node_zone", {ZONE_LABEL: zone})
+        return _Given("node_zone", {ZONE_LABEL: zone}, blank_names=blank_names)
     # For these two variables of the role node, the empty value is the default.
     if name in ("node_labels", "node_addresses") and value in ({}, []):
-        return _Given(name, None)
-    parts = {part: variables.read(part) for part in parts_of(name, variables.raw)}
-    if not parts:
-        return _Given(name, value)
+        value = None
+    given = _joined(name, value, parts, variables, spec) if parts else _Given(name, value)
+    return given._replace(blank_names=blank_names)
+
+
+def _joined(name: str, value: Any, parts: Mapping[str, Any], variables: Variables, spec: Mapping[str, Any]) -> _Given:
     values = {name: value, **parts} if name in variables.raw else parts
     lists = given_arguments(dict.fromkeys(values, spec), values)
     if not lists:
         return _Given(name, None)
-    for unset in sorted(values.keys() - lists.keys()):
-        Display().warning(f"{unset} is null, so it adds no entries to the other variables of its list. If that is "
-                          "intended, set it to []")
     try:
         joined = join_entries(name, lists)
     except ValueError as error:
@@ -331,8 +364,7 @@ def _plan_of(module: str, name: str, plans: Any) -> Any:
 
 
 def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
-    return {option: value for option, value in values.items()
-            if value is not None and (value or option not in _UNSET_IF_EMPTY)}
+    return {option: value for option, value in values.items() if is_set(option, value, is_variable=True)}
 
 
 def _proxy_mode(variables: Variables) -> str:

@@ -14,12 +14,15 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.messages import first_names
+from ...module_utils.option_table import is_set
 from .arguments import given_arguments
-from .entry_lists import parts_of
+from .blank_variables import is_role_default
+from .entry_lists import ENTRY_LISTS, parts_of
 from .host_variables import variables_by_host
 from .references import References
 from .role_defaults import NODE_DEFAULTS, ROLE_DEFAULTS
@@ -35,6 +38,8 @@ _OF_APPLY = {name for name in variables_of("apply") if not VARIABLES[name].in_wi
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
 #: A variable that uses one of these has a value only after that module has run.
 _RESULTS = {f"{prefix_of(module)}_result" for module in MODULE_ORDER}
+_CALICO_ENTRIES = (*(name for name, (module, _option) in ENTRY_LISTS.items() if module in CALICO_MODULES),
+                   "calico_nat_service_loop_block_bgp_configuration")
 #: The argument spec of each variable. It is empty if any type is right.
 _Specs = dict[str, Mapping[str, Any]]
 
@@ -70,6 +75,16 @@ def check_window_values(variables: Variables) -> None:
         raise AnsibleActionFail(f"{'. '.join(problems)}. No node was changed")
 
 
+def warn_about_unused_entries(variables: Variables) -> None:
+    """Print a warning if Calico's modules have entries, and nobody has decided whether the role ``node`` runs them."""
+    switch = "node_calico_nat"
+    names = [name for base in _CALICO_ENTRIES for name in (base, *parts_of(base, variables.raw))
+             if variables.raw.get(name)]
+    if names and (is_role_default(switch, variables.raw.get(switch)) or variables.read(switch) is None):
+        Display().warning(f"{first_names(names)}: these entries are ignored, because {switch} is not set. Set it to "
+                          "true to write their rules, or to false to leave them out without this warning")
+
+
 class _Check:
     """Evaluates a variable once for all hosts on which it has the same value and uses the same values."""
 
@@ -89,6 +104,7 @@ class _Check:
         # The defaults of these two roles are not loaded yet, and a variable may refer to them.
         names = [name for name in names
                  if not any(word.startswith(prefixes) for word in self._references.of([name], [variables.raw]))]
+        warn_about_unused_entries(variables)
         switches = map(prefix_of, CALICO_MODULES if variables.is_on("node_calico_nat") else ())
         self.values(variables, {**dict.fromkeys((*NODE_DEFAULTS, *names, *switches), {}), **others})
         self.values(variables, _module_specs(variables, audited_modules(variables, has_calico=False), is_node=True))
@@ -105,7 +121,7 @@ class _Check:
 
 
 def _check_value(name: str, value: Any, spec: Mapping[str, Any]) -> None:
-    if value is None or (value == "" and name.endswith("_cluster")):
+    if not is_set("cluster" if name.endswith("_cluster") else name, value):
         return
     given = given_arguments({name: spec}, {name: value})
     # The argument specs of the roles have no choices for lists, because Ansible would then refuse null.

@@ -1,7 +1,8 @@
 ---
 node_prerequisites: true
 node_kube_nat: true
-node_calico_nat: false
+# A template, so that the role can tell this default from a false that the user has set.
+node_calico_nat: "{{ false }}"
 node_persistence: true
 node_remember: "{{ fleet_updates_stored | default(false) or node_persistence }}"
 node_cluster: []

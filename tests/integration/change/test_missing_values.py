@@ -85,9 +85,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     for host, variable in refused.items():
         assert plans[host] == FAILED and (variable in messages[host] or "mistyped" in messages[host])
     for option in lists:
-        assert plans[f"{option}-null"] == plans.get(f"{option}-unset", "")
-    for option in list(WRITTEN[module])[:1]:
-        assert plans[f"{option}-null"] == FAILED
+        assert plans[f"{option}-null"] == (FAILED if option in written else "")
     removing = {KUBE: "allowed_external_ips", "calico_host_ips": "addresses"}.get(module) or next(iter(written))
     assert plans[f"{removing}-empty"] not in ("", FAILED)
 

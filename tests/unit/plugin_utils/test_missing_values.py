@@ -12,7 +12,6 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.template import Templar
-from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.entry_lists import ENTRY_LISTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.references import References, has_fact
@@ -108,11 +107,12 @@ def test_null_is_not_set_in_suboptions_and_for_a_derived_default():
     assert "node_addresses" not in in_node(KUBE, node_addresses=[])
 
 
-def test_a_null_part_of_a_list_is_named(monkeypatch):
-    warnings = []
-    monkeypatch.setattr(Display(), "warning", warnings.append)
-    assert in_node("service_loop_block", **{CIDRS: ["10.0.0.0/8"], f"{CIDRS}__a": None})["cidrs"] == ["10.0.0.0/8"]
-    assert [text.partition(",")[0] for text in warnings] == [f"{CIDRS}__a is null"]
+def test_the_module_gets_the_blanks_of_the_user_and_not_those_of_the_defaults():
+    options = in_node("service_loop_block", **{CIDRS: ["10.0.0.0/8"], f"{CIDRS}__a": None, f"{CIDRS}__b": [""]})
+    assert options["cidrs"] == ["10.0.0.0/8", ""]
+    names = [(blank["name"], blank["path"]) for blank in options["blanks"] if blank["name"] != "node_name"]
+    assert names == [(f"{CIDRS}__a", ["cidrs"]), (f"{CIDRS}__b[0]", ["cidrs", 1])]
+    assert "blanks" not in task_options(KUBE, {}, Variables(NODE, Templar(None, variables=NODE))).values
 
 
 def test_the_check_leaves_out_what_the_run_does_not_use_or_cannot_know_yet():

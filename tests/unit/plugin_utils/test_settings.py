@@ -96,7 +96,8 @@ def test_a_new_option_of_a_module_has_a_variable(monkeypatch):
 def test_module_defaults_apply_only_to_options_without_a_default(module):
     spec = ARGUMENTS[module]["argument_spec"]
     for task in (ROLE, NODE):
-        values = options(module, task, dict.fromkeys(spec.keys() - {"review"}, "given")).values
+        values = options(module, task, dict.fromkeys(spec.keys() - {"review", "blanks"}, "given")).values
+        values.pop("blanks", None)
         assert [name for name, value in values.items() if (value == "given") == ("default" in spec[name])] == []
 
 

@@ -42,6 +42,8 @@ class EntryKind(Generic[Options]):
     beside: Callable[[Options, Sequence[Any], Entries], Mapping[str, Any]]
     #: Return whether a task that removes the second item also removes the first one, which has the same key.
     is_same: Callable[[Any, Any], bool] = lambda _item, _named: True
+    #: Raise ``ValueError`` for input that a task must not add, although a stored configuration may have it.
+    check_task: Callable[[Options], None] = lambda _options: None
 
 
 def family_of_key(key: str) -> str:

@@ -46,6 +46,8 @@ class _EntryDetector(Generic[Options]):
     def __call__(self, task: Options, context: RunContext, earlier: EarlierRuns,
                  objects: Sequence[Any] | None = None) -> Detection[Options]:
         """Detect the options, and the entries that the task does not name. See ``ModuleDefinition.detect``."""
+        if task.has_desired_state and not task.removes_entries:
+            self.kind.check_task(task)
         detection = self.module.detect(task, context, earlier, objects)
         if detection.not_compared or task.state not in ("present", "absent"):
             return replace(detection, params=replace(detection.params, exclusive=True))

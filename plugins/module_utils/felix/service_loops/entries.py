@@ -16,7 +16,7 @@ from ..entries.listing import Listing
 from ..ip_pools import read_pools
 from ..options import DROP, REJECT, ServiceLoopOptions
 from .chains import absent_rules, desired_rules
-from .objects import read_bgp_configuration, read_cidrs
+from .objects import read_bgp_configuration, read_cidrs, refuse_host_bits
 
 #: This reads the rules of both dataplanes.
 _blocking = re.compile(r"(?:-d|ip6? daddr) ([0-9a-f.:/]+) (?:-j|counter) (drop|reject)\b", re.IGNORECASE).match
@@ -59,4 +59,4 @@ def _beside(options: ServiceLoopOptions, objects: Sequence[Any], _entries: Entri
 
 SERVICE_LOOP_ENTRIES: EntryKind[ServiceLoopOptions] = EntryKind(
     _read, _parse, lambda options, family: desired_rules(read_cidrs(options.cidrs or ())[0], options, family)[0],
-    absent_rules, _beside)
+    absent_rules, _beside, check_task=lambda options: refuse_host_bits(options.cidrs, options.bgp_configuration))

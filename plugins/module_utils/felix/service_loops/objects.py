@@ -82,6 +82,22 @@ def read_service_ranges(raws: Iterable[object], is_optional: bool = False) -> tu
     return ranges, list(dict.fromkeys(warnings))
 
 
+def refuse_host_bits(cidrs: Iterable[object] | None, bgp_configuration: object) -> None:
+    """Raise ``ValueError`` if an inline range has host bits. No Felix reads it, so it is a typing error."""
+    advice = "Write the network, or a single address without a prefix length"
+    item = FieldReader("", {}, [])
+    for index, text in enumerate(cidrs or ()):
+        if text == "":
+            continue
+        cidr = _read_cidr(item, f"cidrs[{index}]", text)
+        if has_host_bits(str(text), cidr.network):
+            raise item.error(f"cidrs[{index}]", text, f"has host bits (its network is {cidr.text}). {advice}")
+    if bgp_configuration is not None:
+        configurations = bgp_configuration if isinstance(bgp_configuration, list) else [bgp_configuration]
+        if fault := read_service_ranges(configurations)[0].fault:
+            raise ValueError(f"bgp_configuration: {fault}. {advice}")
+
+
 def _service_ranges(item: KubernetesObject) -> ServiceRanges:
     spec = item.mapping(item.raw, "spec", "spec")
     cidrs, faults = [], []

@@ -1,0 +1,205 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Stops a run in which a null or an empty text would remove an entry or lift a restriction.
+
+The desired state is computed twice: as the task says, and with the values that the last run had in place of the blanks.
+So only the effect of the blanks is judged, whatever else changes in the inventory or in the cluster.
+
+Each run that may write records its options in ``/run``. Without that record, as after a reboot or an upgrade, the
+last-applied configuration and the other records tell the values.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ..blanks import Blank, is_blank, leaves, put_back, read_blanks, with_lost_items
+from ..messages import first_names, one_line
+from ..netfilter.errors import NetfilterError
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import RunPlan
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.differences import MISSING
+from ..reconcile.origin import Origin
+from ..reconcile.states import ModuleOptions
+from ..runtime_files import read_runtime_file, write_runtime_file
+from ..state_dir import StateDir
+from .entry_records import read_record
+from .last_applied import Configuration, cluster_copy
+
+#: How many blanks are tried alone, to name the one that has the effect. Each try computes all rules.
+_MOST_TRIES = 5
+_SHARED_CHAINS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
+
+
+class LastInput(NamedTuple):
+    """What the last run of a module was given."""
+
+    #: None for an option that it did not set. An option is missing if that is unknown.
+    params: Mapping[str, Any]
+    #: The options and variables that were blank as a whole. None if that is unknown.
+    blanks: Sequence[str] | None
+
+    def knows(self, option: str, inputs: Sequence[str]) -> bool:
+        """Return whether the value of an option is known, or at least its entries."""
+        return option in self.params or (option in inputs and _inline_list(inputs) in self.params)
+
+
+def record_input(module: str, task: ModuleOptions, detected: ModuleOptions) -> None:
+    """Record the input of a run whose desired state the node now has. ``detected``: its options after the detection."""
+    recorded = read_runtime_file(f"input-{module}")
+    if detected.state == "absent":
+        if recorded and not detected.families:
+            write_runtime_file(f"input-{module}", {})
+        return
+    params = dict(Configuration.of(module, task, ()).params or {})
+    if not task.exclusive:
+        # The node also has the entries and the settings of other tasks.
+        params = {**params, **recorded.get("params", {}),
+                  **{name: value for name, value in params.items() if value is not None},
+                  **{name: getattr(detected, name) for name in task.INPUTS}}
+    if params["cluster"] and task.cluster_sha256:
+        params["cluster"] = cluster_copy(StateDir(task.state_dir), task.cluster_sha256)
+    record = {"params": params, "blanks": [blank.name for blank in read_blanks(task.blanks) if not blank.is_nested]}
+    if record != recorded:
+        write_runtime_file(f"input-{module}", record)
+
+
+class BlankJudge:
+    """Judges the blanks of one run."""
+
+    def __init__(self, module: ModuleDefinition[ModuleOptions], task: ModuleOptions, earlier: EarlierRuns,
+                 detection: Detection[ModuleOptions], context: RunContext) -> None:
+        """``task``: the options before the detection."""
+        self._module, self._task, self._earlier = module, task, earlier
+        self._detection, self._context = detection, context
+
+    def judge(self, stored: Configuration) -> None:
+        """Raise ``ValueError`` if a blank takes something away. ``stored``: the last-applied configuration."""
+        last = self._last_input(stored)
+        blanks = [blank for blank in read_blanks(self._task.blanks) if blank.name not in (last.blanks or ())]
+        lost = [blank for blank in blanks if self._put_back([blank], last) != self._task]
+        if lost:
+            lines = self._lines(self._detection)
+            if effect := self._effect(lost, last, lines):
+                for blank in lost[:_MOST_TRIES] if len(lost) > 1 else ():
+                    if own_effect := self._effect([blank], last, lines):
+                        raise self._refusal([blank], own_effect)
+                raise self._refusal(lost, effect)
+        if self._task.state == "present":
+            self._judge_by_plan([blank for blank in blanks if not last.knows(blank.option, self._task.INPUTS)])
+
+    def _last_input(self, stored: Configuration) -> LastInput:
+        record = read_runtime_file(f"input-{self._module.name}")
+        if isinstance(record.get("params"), dict):
+            return LastInput(record["params"], record.get("blanks"))
+        params = {**(stored.params or read_record(self._module.name).get("params") or {}),
+                  **self._earlier.origins.get("given", {})}
+        # These sources also have detected values. The cluster may change those, but only a blank leads to the default.
+        for name, setting in (self._detection.detected or {}).items():
+            if name not in self._earlier.explicit and setting["source"] is not Origin.DEFAULT:
+                params[name] = None
+        if self._task.cluster:
+            # They do not tell whether another file is a newer export, or comes from another variable.
+            params["cluster"] = None
+        return LastInput(params, record.get("blanks"))
+
+    def _put_back(self, blanks: Sequence[Blank], last: LastInput) -> ModuleOptions:
+        """Return the options of the task with the earlier values in place of these blanks."""
+        options = self._task
+        for blank in blanks:
+            if blank.option == "exclusive":
+                if any(getattr(options, name) is not None for name in options.INPUTS):
+                    options = options.from_params({**options.to_params(), "exclusive": False}, options.check_mode)
+            elif options.state == "present" and blank.option in options.table():
+                options = options.with_detected(_earlier_values(options, blank, last.params))
+        return options
+
+    def _effect(self, blanks: Sequence[Blank], last: LastInput, lines: Counter[str]) -> str:
+        """Return what the blanks take away; empty if nothing. ``lines``: the desired state of the task."""
+        options = self._put_back(blanks, last)
+        try:
+            context = RunContext(options, self._module.tables, self._context.node)
+            earlier_lines = self._lines(self._module.detect(options, context, self._earlier, None))
+        except (NetfilterError, ValueError) as error:
+            return f"may remove rules. The run cannot compare them with those for the earlier value: {error}"
+        if removed := earlier_lines - lines:
+            return f"would remove or change rules of this node, such as: {_example(removed)}"
+        if any(blank.option in options.LIMITS for blank in blanks) and (added := lines - earlier_lines):
+            return f"would lift a restriction of this node, and add: {_example(added)}"
+        return ""
+
+    def _lines(self, detection: Detection[ModuleOptions]) -> Counter[str]:
+        """Return the lines of a desired state. A context of its own keeps the warnings out of the run's result."""
+        if detection.params.state != "present":
+            return Counter()
+        context = RunContext(detection.params, self._module.tables, self._context.node)
+        rendered = self._module.build(detection.params, detection.objects, context).render(self._context.families())
+        return Counter(line.strip() for _path, text in leaves(rendered) for line in str(text).splitlines())
+
+    def _judge_by_plan(self, blanks: Sequence[Blank]) -> None:
+        """Judge blanks on a node that does not know the input from which its rules were made."""
+        task, detection = self._task, self._detection
+        in_entries = [blank for blank in blanks if blank.is_nested or blank.is_part]
+        limits = [blank for blank in blanks if blank.option in task.LIMITS and blank.option not in task.unset]
+        if not (in_entries or limits):
+            return
+        context = RunContext(self._context.options, self._module.tables, self._context.node)
+        plan = self._module.build(detection.params, detection.objects, context).plan(context)
+        if not plan:
+            return
+        if in_entries and self._takes_entries_away(plan):
+            raise self._refusal(in_entries, "may be why this run removes or changes rules. The node has no record of "
+                                "the earlier value")
+        if self._earlier.origins:
+            self._context.warnings += [f"{blank.describe()}, so it restricts nothing. The node has no record of the "
+                                       "earlier value. If that is intended, remove it" for blank in limits]
+
+    def _takes_entries_away(self, plan: RunPlan) -> bool:
+        """Return whether rules of entries change. The first run on a node also changes chains that others share."""
+        if self._module.has_services:
+            kinds = plan.differences().kinds
+            return any("/" in name for kind in kinds.keys() - {MISSING} for name in kinds[kind].names)
+        return any(set(section.before) - set(section.after) for entry in plan.diff() for section in entry.sections
+                   if not section.name.endswith(_SHARED_CHAINS))
+
+    def _refusal(self, blanks: Sequence[Blank], effect: str) -> ValueError:
+        blank, advice = blanks[0], "Give it a value. If the change is intended, remove it instead"
+        is_list = self._task.table()[blank.option].spec["type"] == "list" and not blank.is_nested
+        if blank.option == "exclusive":
+            advice = "Write true or false"
+        elif is_list and blank.option != "cluster" and (blank.is_part or blank.option in self._task.INPUTS):
+            advice = "Give it its entries, or write [] for none"
+        others = f" (also {first_names([other.name for other in blanks[1:]])})" if blanks[1:] else ""
+        return ValueError(f"{blank.describe()}{others}. That {effect}. Nothing was written. {advice}")
+
+
+def _earlier_values(options: ModuleOptions, blank: Blank, params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that change if a blank gets its earlier value."""
+    option, inputs = blank.option, options.INPUTS
+    value, earlier = options.to_params()[option], params.get(option)
+    if option in inputs and option != "cluster" and earlier is None and (blank.is_nested or option not in params):
+        # The node may know the entries of objects only as the items of the first inline list.
+        option, value = _inline_list(inputs), None
+        earlier = params.get(option)
+    if is_blank(earlier):
+        return {}
+    if value is None and option in inputs:
+        return {**dict.fromkeys((*inputs, "cluster_sha256")), option: earlier}
+    if option == "cluster" and value != earlier:
+        return {"cluster": earlier, "cluster_sha256": None}
+    if blank.is_part and value is not None:
+        return {option: with_lost_items(value, earlier)}
+    return {option: put_back(value, earlier, blank.path[1:])}
+
+
+def _inline_list(inputs: Sequence[str]) -> str:
+    return next(name for name in inputs if name != "cluster")
+
+
+def _example(lines: Counter[str]) -> str:
+    """Return a line for a message, if possible one with an address."""
+    return one_line(next((line for line in lines if "/" in line or line.count(".") > 2), next(iter(lines))))
