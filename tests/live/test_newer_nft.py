@@ -87,11 +87,11 @@ def test_kube_proxy_keeps_working_beside_the_rules_of_calico(host, api, proxy, t
 def test_kube_proxy_takes_over(host, api, options, proxy, tmp_path, is_upgraded):
     tasks = [{"mode": "nftables", **options},
              {"module": calico_masq, "dataplane": "nftables", "environment": environment(NEWER), **MASQ}]
-    assert all([changed(host, **task) for task in tasks])
+    assert all(changed(host, **task) for task in tasks)
     if is_upgraded:
         as_earlier_release(host)
         assert "nft_crash" in host.module(module=nftables_readiness, **options)["counts"]
-        assert all([changed(host, **task) for task in tasks])
+        assert all(changed(host, **task) for task in tasks)
     assert "nft_crash" not in host.module(module=nftables_readiness, **options)["counts"]
     api.replace(LATER_ITEMS)
     with proxy():

@@ -27,7 +27,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 )
 from support.agent import Agent
 from support.builders import NEWEST as NEWEST_LAYOUT
-from support.builders import endpoint_slice, service
+from support.builders import endpoint_slice, kubernetes_node, service
 from support.calico import LOOPS, changed
 from support.debian_tools import (
     NEWER,
@@ -40,6 +40,7 @@ from support.debian_tools import (
     ruleset,
     tool,
 )
+from support.follower import apply_cluster, followed_cluster, follower
 from support.node import Node
 from support.pod_network import PodNetwork
 from support.programs import running
@@ -244,6 +245,20 @@ def test_a_rollback_and_a_restore_create_readable_sets(nft_node: Node, tmp_path:
     nft_node.exec("nft", "flush", "ruleset")
     agent.ok("restore", environment=environment(NEWER))
     assert (crashes_old_nft(nft_node), sorted(ruleset(nft_node).splitlines())) == (False, before)
+
+
+@pytest.mark.slow
+def test_follow_repairs_sets_and_creates_readable_ones(nft_node: Node, tmp_path: Path) -> None:
+    agent = Agent(nft_node, tmp_path)
+    objects = [kubernetes_node("node-1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]), service()]
+    with followed_cluster(agent, objects) as api:
+        apply_cluster(agent, objects, mode="nftables", nodeport_addresses=["primary"])
+        as_earlier_release(nft_node)
+        with follower(agent, environment(NEWER)) as program:
+            program.wait(lambda: not crashes_old_nft(nft_node))
+            api.replace([*objects, endpoint_slice("10.244.1.5", "10.244.1.6")])
+            program.wait(lambda: "10.244.1.6" in ruleset(nft_node))
+    assert not crashes_old_nft(nft_node)
 
 
 @pytest.fixture

@@ -33,11 +33,8 @@ def _check(switch: Switch) -> Iterator[Finding]:
     node = switch.node
     tables, running = tables_of_newer_nft(), ask_proxy(node)
     own = [one for one in tables if one.endswith(f" {TABLE}")]
-    for source in tool_sources(node.programs(PROXY_PROGRAMS)) if tables else ():
-        with suppress(ToolError):
-            if source.name != NODE and (nft := source.find("nft")):
-                run_tool([nft, "--terse", "list", "sets"])
-                return
+    if not tables or _proxy_reads_sets(switch):
+        return
     text = "The nft 1.0.6 in kube-proxy's image crashes and writes no rule, because nft 1.1.2 or later has written "
     if own and not (running and running.mode == NFTABLES and last_sync(node)):
         yield NFT_CRASH.finding(f"{text}the table {TABLE}")._replace(
@@ -48,6 +45,16 @@ def _check(switch: Switch) -> Iterator[Finding]:
             fix=f"If the Calico modules have written them, run these again, which repairs them, {_NEWER_IMAGE}")
     if others := [table for table in tables if table not in (*own, *calico)]:
         yield NFT_CRASH.finding(f"{text}sets in {one_line(', '.join(others))}")
+
+
+def _proxy_reads_sets(switch: Switch) -> bool:
+    """Return whether the nft in the container of kube-proxy can list all sets."""
+    for source in tool_sources(switch.node.programs(PROXY_PROGRAMS)):
+        with suppress(ToolError):
+            if source.name != NODE and (nft := source.find("nft")):
+                run_tool([nft, "--terse", "list", "sets"])
+                return True
+    return False
 
 
 CHECK = SwitchCheck(NFT_CRASH, (IPTABLES, IPVS, NFTABLES), _check)
