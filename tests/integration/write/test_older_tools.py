@@ -250,13 +250,14 @@ def test_a_rollback_and_a_restore_create_readable_sets(nft_node: Node, tmp_path:
 @pytest.mark.slow
 def test_follow_repairs_sets_and_creates_readable_ones(nft_node: Node, tmp_path: Path) -> None:
     agent = Agent(nft_node, tmp_path)
-    objects = [kubernetes_node("node-1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]), service()]
+    objects = [kubernetes_node("node-1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]), service(),
+               endpoint_slice("10.244.1.5")]
     with followed_cluster(agent, objects) as api:
         apply_cluster(agent, objects, mode="nftables", nodeport_addresses=["primary"])
         as_earlier_release(nft_node)
         with follower(agent, environment(NEWER)) as program:
             program.wait(lambda: not crashes_old_nft(nft_node))
-            api.replace([*objects, endpoint_slice("10.244.1.5", "10.244.1.6")])
+            api.replace([*objects[:2], endpoint_slice("10.244.1.5", "10.244.1.6")])
             program.wait(lambda: "10.244.1.6" in ruleset(nft_node))
     assert not crashes_old_nft(nft_node)
 
