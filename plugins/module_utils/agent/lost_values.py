@@ -180,7 +180,8 @@ class BlankJudge:
 def _earlier_values(options: ModuleOptions, blank: Blank, params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options that change if a blank gets its earlier value."""
     option, inputs = blank.option, options.INPUTS
-    value, earlier = options.to_params()[option], params.get(option)
+    value = options.to_params()[option]
+    earlier: Any = params.get(option)
     if option in inputs and option != "cluster" and earlier is None and (blank.is_nested or option not in params):
         # The node may know the entries of objects only as the items of the first inline list.
         option, value = _inline_list(inputs), None
