@@ -151,7 +151,7 @@ def log_writes(shims):
     """Note after each write which dataplanes translate the floating IP and masquerade."""
     for tool in ("nft", "iptables-nft-restore", "iptables-restore"):
         shims.add(tool, r"""
-            case "$*" in *--version*|list*) exec "$REAL" "$@" ;; esac
+            case "$*" in *--version*|list*|*nodenet-probe*) exec "$REAL" "$@" ;; esac
             "$REAL" "$@" || exit
             rules=$(/usr/sbin/iptables-nft-save; /usr/sbin/nft list table ip calico 2>/dev/null)
             for text in '198.51.100.10.*dnat' '@cali40masq\|match-set cali40masq'; do
