@@ -9,7 +9,8 @@ from typing import Any
 
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node, demands_of_check
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules, failure_of, task_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
@@ -22,19 +23,26 @@ class ActionModule(Step):
 
     _requires_connection = True
     ARGUMENTS = {"cluster": {"type": "str", "default": ""},
-                 "run_id": {"type": "str", "required": True}, "dir": {"type": "str", "required": True},
+                 # The task before the prerequisites gets the results of all steps, and decides nothing.
+                 "only_looks": {"type": "bool", "default": False}, "run_id": {"type": "str"}, "dir": {"type": "str"},
                  "selects_objects": {"type": "bool", "default": False}}
 
     def step(self, **arguments: Any) -> dict[str, Any]:
         """Return ``changes``, the modules that must write, the probes, and ``python`` if Ansible needs a newer one."""
         modules = NodeModules(self, self.variables, arguments["cluster"])
         window = Window.of_host(self.host)
-        (results, _outlook), failure = check_node(self.host, modules, window)
+        if arguments["only_looks"]:
+            return modules.look(demands_of_check(window))
+        record = HostRecord.read(self.host)
+        (results, _outlook), failure = check_node(self.host, modules, window, record=record)
         changes = [name for name, result in results.items() if result.get("changed")]
         # The rules may be right only until the guard of another run expires. Arming finds that guard, too.
         may_be_guarded = window.has_guard and not changes
         if not failure and (may_be_guarded or arguments["selects_objects"]):
             failure = _check_status(modules, may_be_guarded, arguments["selects_objects"])
+        if failure or changes:
+            record.results = {}
+        record.save()
         if failure:
             return failure
         if changes and window.has_guard and not self._task.check_mode:
@@ -52,7 +60,7 @@ class ActionModule(Step):
 
 
 def _check_status(modules: NodeModules, refuses_guard: bool, selects_objects: bool) -> dict[str, Any] | None:
-    result = modules.guard({"state": "gathered"})
+    result = modules.guard_status()
     if result.get("failed"):
         return failure_of("commit_guard", result)
     guard = result["status"]["guard"]

@@ -2,6 +2,11 @@
 # Applies the desired state to one node, and rolls it back if anything fails. Saves the failed task in fleet_failure.
 - name: Apply
   block:
+    - name: Look at the node
+      nodenet_decide:
+        cluster: "{{ fleet_snapshot.path | default('') }}"
+        only_looks: true
+
     - name: Install packages, load the kernel module and set sysctls
       ansible.builtin.import_role:
         name: metal.nodenet.node

@@ -24,11 +24,11 @@ class ActionModule(Step):
         if step == "check_variables":
             check_variables(self.variables, self._task, self._loader)
             return {}
-        review = HostReview(self.variables, bool(self._task.check_mode))
-        if step == "begin_review":
-            return review.begin()
+        review = HostReview(self, self.variables)
+        if step == "look":
+            return review.look()
         if step == "join_modules":
-            return review.join_modules(self)
+            return review.join_modules()
         if step == "summarise":
             return review.summarise()
-        raise ValueError(f"step: {step!r} is not check_variables, begin_review, join_modules or summarise")
+        raise ValueError(f"step: {step!r} is not check_variables, look, join_modules or summarise")

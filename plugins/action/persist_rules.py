@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from ..module_utils.commands.persist_rules import PersistOptions
 from ..plugin_utils.change.connection import failing_if_lost
-from ..plugin_utils.common.node.agent import agent_arguments
+from ..plugin_utils.change.host_record import HostRecord
+from ..plugin_utils.change.host_steps import PERSISTENCE
 from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node
-from ..plugin_utils.common.node.role_task import checked_arguments, shown_result
+from ..plugin_utils.common.node.role_arguments import persist_arguments
+from ..plugin_utils.common.node.role_task import shown_result
 from ..plugin_utils.common.option_variables import replacing_options, rewrite_messages
-from ..plugin_utils.common.settings import Variables, unstored_modules
+from ..plugin_utils.common.settings import Variables
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
@@ -31,22 +31,15 @@ class ActionModule(ActionBase):
 
     def _run_module(self, variables: dict[str, Any]) -> dict[str, Any]:
         super().run(None, variables)
-        arguments = checked_arguments(self._task.args, PersistOptions.argument_spec(), "persistence_")
         settings = Variables.of_task(self, variables)
-        # The role node passes node_state_dir. As for its modules, only an extra variable has precedence over that.
-        if "persistence_state_dir" in settings.extra and arguments["state"] in ("present", "absent"):
-            arguments["state_dir"] = settings.get("persistence_state_dir")
-        if settings.get("nodenet_node_options"):
+        arguments = persist_arguments(self._task.args, settings, of_node=bool(settings.get("nodenet_node_options")))
+        record = HostRecord.read(variables["inventory_hostname"])
+        result = record.take_checked(PERSISTENCE, arguments, bool(self._task.check_mode))
+        if result is None:
             try:
-                arguments["modules"] = unstored_modules(settings)
-            except ValueError as error:
-                raise AnsibleActionFail(str(error)) from None
-        if arguments["state"] == "present" and not arguments["only_units"]:
-            arguments.update(agent_arguments())
-        try:
-            result = run_on_node(self, None, arguments, variables)
-        finally:
-            self._remove_tmp_path(self._connection._shell.tmpdir)
+                result = run_on_node(self, None, arguments, variables)
+            finally:
+                self._remove_tmp_path(self._connection._shell.tmpdir)
         result.pop(NEWER_PYTHON, None)
         result = rewrite_messages(result, replacing_options({"state_dir": "persistence_state_dir"}))
         return shown_result(result, variables["inventory_hostname"])

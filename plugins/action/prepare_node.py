@@ -11,13 +11,14 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from ..filter.route_localnet import route_localnet
-from ..module_utils.commands.prepare_node import MISSING, PrepareOptions
+from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ..plugin_utils.change.host_record import HostRecord
 from ..plugin_utils.common.near_misses import refuse_near_misses
 from ..plugin_utils.common.node.packages import package_names
 from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node, with_interpreter
-from ..plugin_utils.common.node.role_task import checked_arguments, shown_result
+from ..plugin_utils.common.node.role_arguments import prepare_arguments
+from ..plugin_utils.common.node.role_task import shown_result
 from ..plugin_utils.common.node.time_limit import PACKAGE_ACTION, keeping_limit
 from ..plugin_utils.common.settings import Variables
 from ..plugin_utils.common.templating import evaluate
@@ -52,18 +53,21 @@ class ActionModule(ActionBase):
             _check_variables(Variables.of_task(self, variables), self._task.args.get("stage"))
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
-        arguments = checked_arguments(self._task.args, PrepareOptions.argument_spec(), "prerequisites_")
-        if arguments["route_localnet"] == "auto" and not route_localnet(
-                arguments["layout"], arguments.get("nodeport_addresses", ()), arguments["localhost_nodeports"]):
-            arguments["route_localnet"] = "never"
+        settings, host = Variables.of_task(self, variables), variables["inventory_hostname"]
+        arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
+        record, is_check = HostRecord.read(host), bool(self._task.check_mode)
+        result = record.take_checked(arguments["stage"], arguments, is_check)
         # Check mode has written no rules, and without auto the task before the rules has decided.
-        if arguments["stage"] == AFTER_RULES and (self._task.check_mode or arguments["route_localnet"] != "auto"):
+        if arguments["stage"] == AFTER_RULES and (is_check or arguments["route_localnet"] != "auto"):
             return {"changed": False}
-        result = run_on_node(self, None, arguments, variables)
+        if result is None:
+            result = run_on_node(self, None, arguments, variables)
         if MISSING in result:
             result = self._with_packages(result, arguments, variables)
+        if not is_check and (result.get("changed") or result.get("failed")):
+            record.forget_results()
         result.pop(NEWER_PYTHON, None)
-        return shown_result(result, variables["inventory_hostname"])
+        return shown_result(result, host)
 
     def _with_packages(self, first: Mapping[str, Any], arguments: Mapping[str, Any],
                        variables: dict[str, Any]) -> dict[str, Any]:

@@ -23,8 +23,8 @@ extends_documentation_fragment:
 options:
   step:
     description:
-      - V(check_variables) in a playbook. V(begin_review), V(join_modules) and V(summarise) in a role.
-      - Only V(join_modules) connects to the node, which it reads.
+      - V(check_variables) in a playbook. V(look), V(join_modules) and V(summarise) in a role.
+      - V(look) and V(join_modules) connect to the node. They change no rules.
     type: str
     required: true
 attributes:

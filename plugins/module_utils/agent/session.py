@@ -11,7 +11,7 @@ from functools import partial
 
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
-from ..reconcile.context import RunContext
+from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.detection import detect_options, result_of_run
@@ -134,6 +134,8 @@ class _Session:
 
     def _before_write(self) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
+        if not self._context.may_write:
+            raise WriteNeeded
         self._state_dir.check_versions()
         if self._options.remember:
             check_agent(self._state_dir)

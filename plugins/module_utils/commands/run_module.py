@@ -35,11 +35,11 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
     exit_with(module, partial(_run, definition, module.params, module.check_mode, warnings), **{WARNINGS: warnings})
 
 
-def check_module(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> dict[str, Any]:
-    """Return what ``run_module`` exits with in check mode. ``params``: the validated parameters."""
-    gc.disable()
+def module_result(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
+                  may_write: bool) -> dict[str, Any]:
+    """Return what ``run_module`` exits with. ``params``: the validated parameters. Raises ``WriteNeeded``."""
     warnings: list[str] = []
-    result, has_failed = outcome_of(partial(_run, definition, params, True, warnings), params)
+    result, has_failed = outcome_of(partial(_run, definition, params, check_mode, warnings, may_write), params)
     if has_failed:
         result["failed"] = True
     return {**result, WARNINGS: warnings}
@@ -53,11 +53,12 @@ def _future_node(options: ModuleOptions) -> CheckModeState | None:
 
 
 def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
-         warnings: list[str]) -> dict[str, Any]:
+         warnings: list[str], may_write: bool = True) -> dict[str, Any]:
     options = definition.options.from_params(with_one_file(params), check_mode)
     _check_input(options)
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
+    context.may_write = may_write
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)

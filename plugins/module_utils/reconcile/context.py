@@ -29,6 +29,10 @@ from .timings import PhaseTimer
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
 
 
+class WriteNeeded(Exception):
+    """A run has stopped before its first change, because ``RunContext.may_write`` is false."""
+
+
 class RunContext:
     """One run of one module. Methods raise ``NetfilterError`` if the node cannot be read."""
 
@@ -50,6 +54,8 @@ class RunContext:
         self.timer = PhaseTimer()
         #: Whether check mode computes the effects of a plan on traffic, which takes longer than the plan itself.
         self.with_traffic = True
+        #: False lets a real run raise ``WriteNeeded`` instead of changing the node.
+        self.may_write = True
         #: Whether the plan has repairs that affect no packet. To an audit they are no drift, so it only warns.
         self.with_repairs = True
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.

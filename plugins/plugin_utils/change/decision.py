@@ -11,6 +11,7 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..common.host_notes import HostNotes
 from ..common.report.results import OUTLOOK, REFUSED_EFFECTS, Recorder
 from ..common.report.values import first_of
+from .host_record import HostRecord
 from .losses import node_traffic, refused_losses
 from .modules import Demands, NodeModules, failure_of
 from .window import Window
@@ -34,14 +35,20 @@ class NodePlan(NamedTuple):
             Recorder(folder, host, OUTLOOK).write(self.outlook)
 
 
-def check_node(host: str, modules: NodeModules, window: Window,
-               needs_outlook: bool = False) -> tuple[NodePlan, dict[str, Any] | None]:
+def demands_of_check(window: Window) -> Demands:
+    """Return what apply requires of the modules when it determines their changes."""
+    return Demands(only_checks=True, refuse=window.refuse, review=window.compares_review)
+
+
+def check_node(host: str, modules: NodeModules, window: Window, needs_outlook: bool = False,
+               record: HostRecord | None = None) -> tuple[NodePlan, dict[str, Any] | None]:
     """Return what would change on a node, and the result of a failed task if the node must not change.
 
     ``needs_outlook``: the caller judges the losses of all nodes together, so those of this one are not refused here.
+    ``record``: see ``NodeModules.run``.
     """
     plan = NodePlan({})
-    for name, result in modules.run(Demands(only_checks=True, refuse=window.refuse, review=window.compares_review)):
+    for name, result in modules.run(demands_of_check(window), record):
         if result.get("failed"):
             return plan, failure_of(name, result)
         plan.results[name] = result

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
@@ -16,12 +17,13 @@ from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ...module_utils.trace.compare.effects import LOSSES
 from ..common.inner_action import load_action
-from ..common.node.agent import run_shared
+from ..common.node.python import run_on_node
 from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
-from .checked_ahead import CheckedAhead, assume_results
+from .host_record import HostRecord
+from .host_steps import GUARD_STATUS, HostSteps, steps_of_node
 from .losses import node_traffic, refuses_losses
 from .review import with_options
 
@@ -33,7 +35,7 @@ _FOR_ANSIBLE = ("warnings", "deprecations")
 class Demands(NamedTuple):
     """What a playbook requires of the modules, whatever the variables of the roles say."""
 
-    #: Run in check mode and without a diff.
+    #: Run in check mode.
     only_checks: bool
     #: The run whose guard is armed.
     guard: str = ""
@@ -55,6 +57,8 @@ class NodeModules:
             self._values["node_cluster"] = cluster
         self._templar = action._templar.copy_with_new_env(available_variables=self._values)
         self._variables = Variables(self._values, self._templar, variables.extra)
+        self._host = str(variables.raw["inventory_hostname"])
+        self._steps_of(HostRecord(self._host), Demands(only_checks=True))
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
         #: The arguments that each module has got on the node.
@@ -69,21 +73,37 @@ class NodeModules:
         """Whether the host refuses losses of all modules together."""
         return refuses_losses(self._variables)
 
-    def run(self, demands: Demands) -> Iterator[tuple[str, dict[str, Any]]]:
-        """Yield each module with its result. An error is a failed result, and a lost connection ends the list."""
-        if not self._variables.is_on("node_persistence"):
-            # The modules report a node that cannot be reached or read.
-            self._values[STORED_BEFORE] = self._outcome_of(self._run_on_state_dir, "node_agent",
-                                                           {"state": "forgotten", "modules": []}, {})
+    def look(self, demands: Demands) -> dict[str, Any]:
+        """Check all steps of apply in one execution, for its later tasks. Return what Ansible has added."""
+        record = HostRecord(self._host)
+        # The task of each step reports an invalid variable, or a node that cannot be reached.
+        with suppress(AnsibleError, ValueError):
+            record.steps = [*steps_of_node(self._variables, self.names(), prepares=True, persists=True), GUARD_STATUS]
+            self._steps_of(record, demands).look(is_check=True)
+        record.save()
+        return self._steps.with_of_ansible({})
+
+    def run(self, demands: Demands, record: HostRecord | None = None) -> Iterator[tuple[str, dict[str, Any]]]:
+        """Yield each module with its result. An error is a failed result, and a lost connection ends the list.
+
+        ``record``: that of :meth:`look`, if the host has one.
+        """
         names = self.names()
-        ahead = CheckedAhead(names, lambda name: self._demanded(name, demands, assume_results(self._variables, names)))
+        record = record or HostRecord(self._host, steps=steps_of_node(self._variables, names, False, False))
+        steps = self._steps_of(record, demands)
+        if names and not self._variables.is_on("node_persistence"):
+            self._values[STORED_BEFORE] = self._outcome_of(steps.stored)
         for name in names:
-            result = self._outcome_of(self._run_module, name, demands, ahead)
+            result = self._outcome_of(self._run_module, name, demands)
             if name == KUBE_PROXY:
                 self._values["kube_nat_result"] = result
             yield name, result
             if result.get("unreachable"):
                 return
+
+    def guard_status(self) -> dict[str, Any]:
+        """Return the result of ``commit_guard`` with ``state: gathered``, after ``run`` in check mode."""
+        return self._outcome_of(self._steps.guard_status)
 
     def outlook(self, results: Mapping[str, Mapping[str, Any]], is_gate: bool = False) -> dict[str, Any] | None:
         """Return the result of ``commands/outlook.py`` after ``run`` in check mode; None if it would add nothing.
@@ -101,34 +121,37 @@ class NodeModules:
         return self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the result of a command of ``commands/internal.py`` that only reads the node."""
-        action = self._load(KUBE_PROXY, KUBE_PROXY, {})
+        """Return the result of a command of ``commands/plan_commands.py``."""
+        action = load_action(self._action, KUBE_PROXY, KUBE_PROXY, {}, self._templar)
         action._task.check_mode = True
-        return self._outcome_of(run_shared, action, name, arguments, self._values)
+
+        def run() -> dict[str, Any]:
+            try:
+                return run_on_node(action, f"metal.nodenet.{name}", arguments, self._values)
+            finally:
+                action._remove_tmp_path(action._connection._shell.tmpdir)
+
+        return self._outcome_of(run)
 
     def options(self, module: str) -> Options:
         """Return the options that the variables give a module."""
         return task_options(module, {}, self._variables)
 
-    def guard(self, arguments: Mapping[str, Any], variables: Mapping[str, str] | None = None) -> dict[str, Any]:
+    def guard(self, arguments: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
         """Return the result of ``commit_guard``. ``variables``: the variables that give more options, by option."""
-        return self._outcome_of(self._run_on_state_dir, "commit_guard", arguments, variables or {})
+        action = load_action(self._action, "commit_guard", "commit_guard", arguments, self._templar)
+        of_task = {"nodenet_role_options": False, "nodenet_task_options": {"state_dir": "node_state_dir", **variables}}
+        return self._outcome_of(action.run, None, {**self._values, **of_task})
 
-    def _run_on_state_dir(self, module: str, arguments: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:
-        action = self._load("commit_guard", module, arguments)
-        if module == "node_agent":
-            action._task.check_mode = True
-        return dict(action.run(task_vars={**self._values, "nodenet_role_options": False,
-                                          "nodenet_task_options": {"state_dir": "node_state_dir", **names}}))
+    def _steps_of(self, record: HostRecord, demands: Demands) -> HostSteps:
+        self._steps = HostSteps(self._action, self._variables, record,
+                                lambda module, variables: self._demanded(module, demands, variables))
+        return self._steps
 
-    def _run_module(self, module: str, demands: Demands, ahead: CheckedAhead) -> dict[str, Any]:
+    def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
         options = self._demanded(module, demands, self._variables)
-        action = self._load(KUBE_PROXY, module, options.values)
-        if demands.only_checks:
-            action._task.check_mode, action._task.diff = True, False
-            _options, self.sent[module], result = ahead.check(action, module, options, self._values)
-        else:
-            result = action.run_module(options, self._values)
+        known = self._steps.result(module, options, demands.only_checks or bool(self._action._task.check_mode))
+        self.sent[module], result = known.sent, self._steps.with_of_ansible(known.result)
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
     def _demanded(self, module: str, demands: Demands, variables: Variables) -> Options:
@@ -137,9 +160,6 @@ class NodeModules:
         if self.refuses_losses:
             accept_losses(options)
         return options
-
-    def _load(self, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
-        return load_action(self._action, plugin, module, arguments, self._templar)
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:
         try:

@@ -1,55 +1,70 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs the task of a module in a role, as a part of the role's review."""
+"""Runs the task of a module in a role, as one of the role's steps."""
 
 from __future__ import annotations
 
 from typing import Any
 
+from ansible.errors import AnsibleError
+
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ..common.module_task import run_task
 from ..common.report.diff import IS_SUMMARISED
-from ..common.role_defaults import ROLE_DEFAULTS
-from ..common.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
-from .checked_ahead import CheckedAhead, assume_results
-from .role_review import HostReview
+from ..common.report.results import error_of
+from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
+from .host_record import HostRecord, ReviewStage
+from .role_review import comparison_marker
+from .role_steps import RoleSteps
 
 
 def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     """Return the result of a task. ``action``: its plugin, that of ``kube_nat_chains``."""
-    module = action._task.action.rpartition(".")[2]
-    review = HostReview(variables, bool(action._task.check_mode))
+    module, host = action._task.action.rpartition(".")[2], str(variables.raw["inventory_hostname"])
+    is_check, is_removal = bool(action._task.check_mode), bool(variables.raw.get("fleet_removes"))
+    # A removal has no review, and must not continue one that has failed.
+    record = HostRecord(host) if is_removal else HostRecord.read(host)
+    if record.stage in (ReviewStage.NONE, ReviewStage.REPORTED):
+        record.steps, record.results = [], {}
+    role = RoleSteps(action, variables, record)
+    is_reviewed = is_check and record.stage == ReviewStage.OPEN
+
+    def find_stored() -> Variables:
+        """Return the variables with ``STORED_BEFORE``. A stored configuration would undo a run that stores none."""
+        if not variables.get("nodenet_node_options") or (variables.is_on("node_persistence") and not is_removal):
+            return variables
+        role.variables.raw[STORED_BEFORE] = stored = role.steps.stored()
+        return variables.with_values({STORED_BEFORE: stored})
 
     def run_module(options: Options) -> dict[str, Any]:
-        modules = _modules_of_role(module, variables)
-        is_alone = modules == [KUBE_PROXY]
+        result = role.steps.with_of_ansible(role.steps.result(module, role.adjusted(module, options), is_check).result)
+        if is_reviewed:
+            _add_to_review(record, module, result)
+        return action.with_loop_warning(result, options, variables.raw)
 
-        def guess_options(name: str) -> Options:
-            return review.adjust(task_options(name, {}, assume_results(
-                variables.of_values({**ROLE_DEFAULTS, **variables.raw}), modules)))
-
-        ahead = CheckedAhead(modules, guess_options)
-        if not review.is_open:
-            ahead.check_blanks(action, module, variables.raw)
-            return dict(action.run_module(review.adjust(options), variables.raw))
-        ahead.waiting = review.checked_ahead()
-        _options, sent, result = ahead.check(action, module, review.adjust(options), variables.raw)
-        review.record(module, sent, result, ahead.waiting)
-        # A module knows only the old rules of the others, and nothing of other nodes.
-        return result if is_alone else {**result, IS_SUMMARISED: True}
-
-    with review.noting_errors(module):
-        result = run_task(action._task, variables, run_module)
+    try:
+        result = run_task(action._task, variables, run_module, find_stored)
+    except AnsibleError as error:
+        # The summary names the error, also if the play ignores or rescues it.
+        record.error = f"{module}: {error.message}" if is_reviewed else ""
+        raise
+    finally:
+        if not is_check:
+            # A repeated task must look again.
+            record.results.pop(module, None)
+        record.save()
     result.pop(IS_SUMMARISED, None)
-    # A rehearsal must not notify handlers.
-    return {**result, "changed": False, "diff": []} if review.is_rehearsal else result
+    return result
 
 
-def _modules_of_role(module: str, variables: Variables) -> list[str]:
-    """Return the modules that are switched on in the role of a task. Raises ``ValueError``."""
-    if variables.get("nodenet_node_options"):
-        return [name for name in MODULE_ORDER if is_switched_on(name, variables)]
-    if module == KUBE_PROXY:
-        return [KUBE_PROXY]
-    return [name for name in CALICO_MODULES if is_switched_on(name, variables)]
+def _add_to_review(record: HostRecord, module: str, result: dict[str, Any]) -> None:
+    if module not in record.reviewed:
+        record.reviewed.append(module)
+    if result.get("failed"):
+        record.error = f"{module}: {error_of(result)}"
+    elif result.get("changed"):
+        comparison_marker().touch()
+    # A module knows only the old rules of the others, and nothing of other nodes.
+    if [step for step in record.steps if step in MODULE_ORDER] != [KUBE_PROXY]:
+        result[IS_SUMMARISED] = True

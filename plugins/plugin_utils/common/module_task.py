@@ -22,8 +22,12 @@ from .unknown_variables import warn_about_unknown
 from .variable_values import check_module_values, warn_about_unused_entries
 
 
-def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]]) -> dict[str, Any]:
-    """Return the result of a task. ``task``: Ansible's object. ``run_module`` runs the module on the node."""
+def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]],
+             with_node_values: Callable[[], Variables] | None = None) -> dict[str, Any]:
+    """Return the result of a task. ``task``: Ansible's object. ``run_module`` runs the module on the node.
+
+    ``with_node_values`` returns the variables together with those that must be read from the node.
+    """
     warn_about_unknown(variables.raw)
     module = task.action.rpartition(".")[2]
     if module == KUBE_PROXY and variables.get("nodenet_node_options"):
@@ -38,7 +42,7 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
         raise AnsibleActionFail(str(error)) from None
 
     def run() -> dict[str, Any]:
-        return run_module(task_options(module, task.args, variables))
+        return run_module(task_options(module, task.args, with_node_values() if with_node_values else variables))
 
     folder = variables.get("nodenet_results_dir")
     if not folder:

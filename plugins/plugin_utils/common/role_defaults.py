@@ -15,7 +15,8 @@ from .templating import as_template
 
 def _defaults(path: str) -> dict[str, Any]:
     content = yaml_load((COLLECTION / "roles" / path).read_text(encoding="utf-8"))
-    return {name: as_template(value) for name, value in content.items()}
+    return {name: list(map(as_template, value)) if isinstance(value, list) else as_template(value)
+            for name, value in content.items()}
 
 
 #: The variables of the role ``node`` itself.
@@ -23,3 +24,6 @@ NODE_DEFAULTS = _defaults("node/defaults/main.yml")
 #: Also those of its modules. Variables of the user may refer to them.
 ROLE_DEFAULTS = {**NODE_DEFAULTS, **_defaults("kube_nat/defaults/node.yml"),
                  **_defaults("calico_nat/defaults/node.yml")}
+#: Those of its other steps.
+HOST_DEFAULTS = {**_defaults("prerequisites/defaults/node.yml"), **_defaults("prerequisites/vars/main.yml"),
+                 **_defaults("persistence/defaults/main.yml")}

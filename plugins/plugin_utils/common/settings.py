@@ -45,7 +45,7 @@ NODE_VARIABLES = {
     "expect_plan": "node_expect_plans",
     **{option: f"node_{option}" for option in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
                                                "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
-#: The result of ``node_agent`` that names the modules with a last-applied configuration.
+#: The steps of a role set this to the result of ``node_agent`` that names the stored configurations.
 STORED_BEFORE = "node_stored_before"
 #: The key of a playbook's snapshot that has the files of ``node_cluster``, if they are its source.
 OF_NODE_CLUSTER = "of_node_cluster"
@@ -80,7 +80,7 @@ class Variables:
         self.raw = values
         #: The names of the extra variables.
         self.extra = extra
-        self._templar = templar
+        self.templar = templar
 
     @classmethod
     def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
@@ -89,7 +89,7 @@ class Variables:
 
     def get(self, name: str) -> Any:
         """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
-        return evaluate(self._templar, self.raw[name]) if name in self.raw else None
+        return evaluate(self.templar, self.raw[name]) if name in self.raw else None
 
     def read(self, name: str) -> Any:
         """Like :meth:`get`, but raise ``AnsibleActionFail`` with the name if the value cannot be evaluated."""
@@ -106,7 +106,7 @@ class Variables:
 
     def of_values(self, values: dict[str, Any]) -> Variables:
         """Return other variables in the same task, such as those of another host."""
-        return Variables(values, self._templar.copy_with_new_env(available_variables=values), self.extra)
+        return Variables(values, self.templar.copy_with_new_env(available_variables=values), self.extra)
 
     def is_on(self, name: str, default: bool = False) -> bool:
         """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""

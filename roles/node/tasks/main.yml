@@ -4,6 +4,9 @@
 
 - name: Begin the review
   ansible.builtin.import_tasks: begin_review.yml
+  vars:
+    # The look also covers prerequisites and persistence.
+    node_rules_follow: true
 
 - name: Install packages, load the kernel module and set sysctls
   ansible.builtin.import_tasks: prerequisites.yml

@@ -1,10 +1,4 @@
 ---
-# --skip-tags skips a task that has any of the tags, so no task has those of both roles.
-- name: Look for last-applied configurations
-  ansible.builtin.import_tasks: stored.yml
-  when: not node_persistence | bool or fleet_removes | default(false)
-  tags: [nodenet, kube_nat]
-
 - name: Manage service rules (kube-proxy)
   ansible.builtin.import_tasks: kube_nat.yml
 

@@ -3,9 +3,6 @@
 - name: Set route_localnet if the new rules need it
   metal.nodenet.prepare_node:
     stage: after_rules
-    route_localnet: "{{ prerequisites_route_localnet }}"
-    layout: "{{ prerequisites_layout }}"
-    nodeport_addresses: "{{ prerequisites_nodeport_addresses }}"
-    localhost_nodeports: "{{ prerequisites_localhost_nodeports }}"
-    sysctl_file: "{{ prerequisites_sysctl_file }}"
+  vars:
+    nodenet_role_options: true
   tags: [nodenet, prerequisites]

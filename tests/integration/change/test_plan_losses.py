@@ -9,7 +9,7 @@ import json
 from contextlib import ExitStack
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import internal
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
     floating_ip,
@@ -107,7 +107,7 @@ def test_a_floating_ip_is_no_frontend_of_a_node_port(host, dataplane):
         assert not host.module(module=module, **options).get("failed")
     runs = [{"module": "kube_nat_chains", "options": proxy("10.244.3.10")},
             {"module": "service_loop_block", "options": {**calico, "cidrs": ["10.96.0.0/12", "10.245.0.0/16"]}}]
-    changes = host.run_module(internal, {"command": "outlook", "runs": runs}, True)["traffic"]["changes"]
+    changes = host.run_module(plan_commands, {"runs": runs}, True)["traffic"]["changes"]
     assert {(change["service"], change["loss"]) for change in changes if FLOATING in change["destination"]} == {
         ("", True)}
 

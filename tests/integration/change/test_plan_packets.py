@@ -23,7 +23,7 @@ import time
 from contextlib import ExitStack, suppress
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import internal
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
     floating_ip,
@@ -194,7 +194,7 @@ def test_a_plan_names_the_connections_that_change_and_no_other(seed):
             new = {module: random_arguments(module) for module in chance.sample([*INPUTS], chance.randint(1, 4))}
             reader, state = reader_for(network, [state, {**state, **new}]), {**state, **new}
             runs = [{"module": module.__name__.rpartition(".")[2], "options": state[module]} for module in INPUTS]
-            planned = host.run_module(internal, {"command": "outlook", "runs": runs}, check=True)
+            planned = host.run_module(plan_commands, {"runs": runs}, check=True)
             assert not planned.get("failed"), planned["msg"]
             traffic = planned["traffic"]
             carry_out(host, new)
@@ -276,7 +276,7 @@ class Windows:
             results = {name: self._run(host, MODULES[name], options, check=True) | {"diff": []}
                        for name, options in edited.items()}
             runs = [run for run in runs if run["module"] != "kube_nat_chains"]
-        outlook = self._run(host, internal, {"command": "outlook", "runs": runs}, check=True)
+        outlook = self._run(host, plan_commands, {"runs": runs}, check=True)
         return NodePlan(results or {"kube_nat_chains": {}}, outlook)
 
     def _edited(self, inventory, host):

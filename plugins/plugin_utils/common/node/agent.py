@@ -27,11 +27,3 @@ def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, 
         if not result.get("failed"):
             result = {**run_on_node(action, None, arguments, variables), "changed": True}
     return result
-
-
-def run_shared(action: Any, command: str, arguments: dict[str, Any], variables: dict[str, Any]) -> dict[str, Any]:
-    """Run a command of ``commands/internal.py``."""
-    try:
-        return run_on_node(action, f"metal.nodenet.{command}", {**arguments, "command": command}, variables)
-    finally:
-        action._remove_tmp_path(action._connection._shell.tmpdir)

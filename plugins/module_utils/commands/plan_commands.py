@@ -1,0 +1,39 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The entry point of the commands ``outlook`` and ``preview``, which only read a node."""
+
+from __future__ import annotations
+
+import gc
+import json
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+
+from . import preview
+from .module_exit import exit_with
+from .outlook import outlook
+from .rule_modules import definition_of
+
+
+def main() -> None:
+    """Run a preview if there is a ``request``, and otherwise the outlook of ``runs``."""
+    module = AnsibleModule({"runs": {"type": "list", "elements": "dict"},
+                            "compares_all": {"type": "bool", "default": False},
+                            "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
+    # A run creates many small objects and no reference cycles, so garbage collection only costs time.
+    gc.disable()
+    params = module.params
+    if params["request"]:
+        exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
+    runs = [_validated(run["module"], run["options"]) for run in params["runs"]]
+    exit_with(module, lambda: outlook(runs, params["compares_all"]))
+
+
+def _validated(name: str, options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
+    """Return the definition of a module, and its parameters. The module has accepted these options before."""
+    definition = definition_of(name)
+    validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
+    return definition, validator.validate(options).validated_parameters

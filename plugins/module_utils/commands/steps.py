@@ -1,0 +1,159 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The command ``steps``: runs several steps of a role in one execution, because to start one costs more than its work.
+
+In check mode, it returns the result of each step. In a real run, only the first step may write, and only if the request
+says so. Each other module runs for real up to the point where it would write. If it never gets there, it has its final
+result. Otherwise it gets none, and neither do the steps after it, because its changes can affect them.
+"""
+
+# pylint: disable=import-outside-toplevel
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+
+from ..agent.earlier_runs import last_configuration
+from ..agent.last_applied import MODULE_ORDER
+from ..reconcile.context import WriteNeeded
+from ..state_dir import StateDir
+from .module_exit import LOST_VALUE, WARNINGS, outcome_of
+from .rule_modules import definition_of
+from .run_module import module_result
+
+_Step = Mapping[str, Any]
+_Result = dict[str, Any]
+
+
+def main() -> None:
+    """Run the command. Each step has ``name``, ``module`` and ``options``."""
+    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes_first": {"type": "bool"}},
+                           supports_check_mode=True)
+    # A run creates many small objects and no reference cycles, so garbage collection only costs time.
+    gc.disable()
+    run = _StepsRun(module.check_mode, module._diff)
+    run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode)
+    module.exit_json(changed=False, step_results=run.results, kube_proxy_mode=run.proxy_mode)
+
+
+class _StepsRun:
+    """One execution. A step without a result runs again in its own task, which also reports its errors."""
+
+    def __init__(self, is_check: bool, with_diff: bool) -> None:
+        self._is_check, self._with_diff = is_check, with_diff
+        self.results: dict[str, _Result] = {}
+        #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
+        self.proxy_mode = ""
+
+    def run(self, steps: Sequence[_Step], writes_first: bool) -> None:
+        """Fill ``results``."""
+        if not writes_first:
+            rest = self._look(steps)
+            if not self._is_check:
+                self._find_lost_values(rest)
+        elif self._add(steps[0], may_write=True):
+            # The result of the write must reach the controller. A step that crashes does so again in its own task.
+            with suppress(Exception):
+                self._look(steps[1:])
+
+    def _look(self, steps: Sequence[_Step]) -> Sequence[_Step]:
+        """Run steps without writing. Return those from the first module that fails or would write."""
+        for position, step in enumerate(steps):
+            if not self._add(step, may_write=False) and step["module"] in MODULE_ORDER:
+                return steps[position:]
+        return []
+
+    def _find_lost_values(self, steps: Sequence[_Step]) -> None:
+        """Add the errors of modules that have a null or an empty text. They stop the role before its first write."""
+        for step in steps:
+            if not step["options"].get("blanks"):
+                continue
+            definition = definition_of(step["module"])
+            # These two judge a plan that may depend on what the earlier modules write.
+            options = {name: value for name, value in step["options"].items() if name not in ("refuse", "expect_plan")}
+            checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(options)
+            result: _Result = {"failed": True, "msg": "; ".join(checked.error_messages)}
+            if not checked.error_messages:
+                result = module_result(definition, checked.validated_parameters, check_mode=True, may_write=False)
+            if result.get("failed"):
+                self.results[step["name"]] = {**result, LOST_VALUE: True}
+
+    def _add(self, step: _Step, may_write: bool) -> bool:
+        """Run a step. Return whether the node is in the state that later steps will find."""
+        result = self._result(step, may_write)
+        if result is None:
+            return False
+        has_failed = bool(result.get("failed"))
+        # A step that was only tried can fail because an earlier one has not installed its commands yet.
+        if not has_failed or self._is_check or may_write:
+            self.results[step["name"]] = result
+        mode = result.get("detected", {}).get("mode", {}).get("value")
+        if mode and step["module"] == "kube_nat_chains" and step["options"].get("state") != "absent":
+            self.proxy_mode = "nftables" if mode == "nftables" else "iptables"
+        return not has_failed
+
+    def _result(self, step: _Step, may_write: bool) -> _Result | None:
+        """Return None if the options are invalid, or if the step would write but must not."""
+        options = dict(step["options"])
+        if step["module"] not in MODULE_ORDER:
+            return self._check_command(step["module"], options)
+        if self.proxy_mode and "kube_proxy_mode" in options:
+            options["kube_proxy_mode"] = self.proxy_mode
+        definition = definition_of(step["module"])
+        params = _validated(definition.options.module_arguments(), options)
+        if params is None:
+            return None
+        if definition.has_services and not (self._is_check or may_write) and _has_new_cluster(definition.name, params):
+            return None
+        try:
+            return module_result(definition, params, self._is_check, may_write)
+        except WriteNeeded:
+            return None
+
+    def _check_command(self, module: str, options: Mapping[str, Any]) -> _Result | None:
+        """Return the result of a module that changes no rules, in check mode."""
+        warnings: list[str] = []
+        table, run, arguments = _command(module, self._with_diff)
+        params = _validated({"argument_spec": table.argument_spec()}, options)
+        if params is None:
+            return None
+        result, has_failed = outcome_of(lambda: run(table.from_params(params, True), *arguments, warnings.append),
+                                        params)
+        return {**result, WARNINGS: warnings, **({"failed": True} if has_failed else {})}
+
+
+def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
+    """Return the options of a module, its function, and the arguments between options and ``warn``."""
+    if module == "prepare_node":
+        from . import prepare_node
+        return prepare_node.PrepareOptions, prepare_node.run, (with_diff,)
+    if module == "persist_rules":
+        from . import persist_rules
+        return persist_rules.PersistOptions, persist_rules.run, (with_diff,)
+    if module == "node_agent":
+        from . import node_agent
+        return node_agent.NodeAgentOptions, node_agent.run, ()
+    from . import commit_guard
+    return commit_guard.GuardOptions, commit_guard.run, ()
+
+
+def _validated(arguments: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any] | None:
+    checked = ArgumentSpecValidator(**arguments).validate(options)
+    return None if checked.error_messages else dict(checked.validated_parameters)
+
+
+def _has_new_cluster(module: str, params: Mapping[str, Any]) -> bool:
+    """Return whether a run must store another cluster file. That saves to plan the rules of many Services twice."""
+    # A file on the node has no known hash.
+    if not params["remember"] or params["state"] != "present" or not params["cluster_sha256"]:
+        return False
+    outcome, has_failed = outcome_of(
+        lambda: {"sha256": last_configuration(StateDir(params["state_dir"]), module).cluster_sha256}, params)
+    return not has_failed and outcome["sha256"] != params["cluster_sha256"]

@@ -1,0 +1,186 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs the steps of one host in few executions: each execution also covers the steps whose turn has not come yet.
+
+The options of those steps are a guess. A result is used only if its step then has exactly these options, so a wrong
+guess costs an execution and nothing else. ``module_utils/commands/steps.py`` is the part on the node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ansible.errors import AnsibleActionFail, AnsibleError
+
+from ...module_utils.agent.installed_agent import AGENT_OUTDATED
+from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ..common.inner_action import load_action
+from ..common.node.python import NEWER_PYTHON, run_on_node
+from ..common.node.role_arguments import persist_arguments, prepare_arguments
+from ..common.node.rule_request import RuleRequest, RuleRequests
+from ..common.role_defaults import HOST_DEFAULTS
+from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
+from .host_record import HostRecord, StepResult, digest_of
+
+#: The steps besides the modules that change rules. Those of ``prepare_node`` have the names of its stages.
+STORED, PERSISTENCE, GUARD_STATUS = "stored", "persistence", "guard_status"
+_MODULES = {BEFORE_RULES: "prepare_node", AFTER_RULES: "prepare_node", STORED: "node_agent",
+            PERSISTENCE: "persist_rules", GUARD_STATUS: "commit_guard"}
+
+
+def steps_of_node(variables: Variables, modules: Sequence[str], prepares: bool, persists: bool) -> list[str]:
+    """Return the steps of the role ``node`` in their order. Raises ``ValueError``."""
+    is_present, is_persistent = variables.read("node_state") == "present", variables.is_on("node_persistence")
+    steps = list(modules)
+    if modules and not is_persistent:
+        steps.insert(0, STORED)
+    if prepares and is_present and variables.is_on("node_prerequisites"):
+        steps = [BEFORE_RULES, *steps, AFTER_RULES]
+    if persists and (is_present or not is_persistent):
+        steps.append(PERSISTENCE)
+    return steps
+
+
+class HostSteps:
+    """The steps of ``record``, whose results it keeps. Methods raise ``AnsibleError``."""
+
+    def __init__(self, action: Any, variables: Variables, record: HostRecord,
+                 module_options: Callable[[str, Variables], Options]) -> None:
+        """``action``: the plugin of the task. ``module_options``: returns those of a module that changes rules."""
+        self._action, self._variables, self._record = action, variables, record
+        self._module_options = module_options
+        self._outcomes: list[dict[str, Any]] = []
+
+    def look(self, is_check: bool) -> None:
+        """Get the results of all steps, and write nothing. A step without a result reports its error later."""
+        try:
+            self._execute(self._guesses(self._record.steps), is_check, writes_first=False)
+        except AnsibleActionFail:
+            return
+
+    def result(self, step: str, options: Options, is_check: bool) -> StepResult:
+        """Return the result of a step. In a real run, a module writes unless it is known to change nothing."""
+        known = self._record.results.get(step)
+        if known and known.answers(options.values, is_check):
+            return known
+        steps = self._record.steps
+        later = steps[steps.index(step) + 1:] if step in steps else []
+        self._record.results.pop(step, None)
+        failure = self._execute({step: options, **self._guesses(later, follows_proxy=step == KUBE_PROXY)}, is_check,
+                                writes_first=not is_check)
+        if failure:
+            return StepResult("", {}, failure, is_check)
+        known = self._record.results.get(step)
+        if known and not known.result.get(AGENT_OUTDATED):
+            return known
+        # The module itself reports invalid options, and upgrades the agent.
+        return self._alone(step, options, is_check)
+
+    def stored(self) -> dict[str, Any]:
+        """Return the value of ``STORED_BEFORE``. The modules report a node that cannot be read."""
+        return self.result(STORED, self._options(STORED, self._variables), is_check=True).result
+
+    def guard_status(self) -> dict[str, Any]:
+        """Return the result of ``commit_guard`` with ``state: gathered``."""
+        return self.result(GUARD_STATUS, self._options(GUARD_STATUS, self._variables), is_check=True).result
+
+    def _guesses(self, steps: Sequence[str], follows_proxy: bool = False) -> dict[str, Options]:
+        """Return the options of steps, up to one whose options cannot be evaluated yet."""
+        assumed: dict[str, Any] = {STORED_BEFORE: None} if STORED in steps else {}
+        if follows_proxy or KUBE_PROXY in steps:
+            # The node corrects the mode that follows from this.
+            assumed["kube_nat_result"] = {"changed": False}
+        variables = self._variables.of_values({**HOST_DEFAULTS, **self._variables.raw, **assumed})
+        guesses = {}
+        for step in steps:
+            try:
+                guesses[step] = self._options(step, variables)
+            except (AnsibleError, ValueError, TypeError):
+                # That step reports the error, unless an earlier result gives its variable a value.
+                break
+        return guesses
+
+    def _options(self, step: str, variables: Variables) -> Options:
+        if step in MODULE_ORDER:
+            return self._module_options(step, variables)
+        if step == PERSISTENCE:
+            return Options(persist_arguments({}, variables, of_node=True), {})
+        if step in (BEFORE_RULES, AFTER_RULES):
+            return Options(prepare_arguments({"stage": step}, variables, of_role=True), {})
+        arguments: dict[str, Any] = {"state": "forgotten", "modules": []} if step == STORED else {"state": "gathered"}
+        return Options({**arguments, "state_dir": variables.read("node_state_dir")}, {"state_dir": "node_state_dir"})
+
+    def _execute(self, options: dict[str, Options], is_check: bool, writes_first: bool) -> dict[str, Any]:
+        """Put the results of one execution into the record. Return its failure, if it has one."""
+        if not options:
+            return {}
+        action = self._load(KUBE_PROXY, is_check)
+        if writes_first:
+            self._forget_results()
+        try:
+            requests = self._requests(action, options)
+            steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
+                     for step, request in requests.items()]
+            outcome = run_on_node(action, "metal.nodenet.steps", {"steps": steps, "writes_first": writes_first},
+                                  self._variables.raw)
+        finally:
+            action._remove_tmp_path(action._connection._shell.tmpdir)
+        if outcome.get("failed"):
+            return outcome
+        self._outcomes.append(outcome)
+        for step, result in outcome["step_results"].items():
+            request = requests[step]
+            if NEWER_PYTHON in outcome:
+                result[NEWER_PYTHON] = outcome[NEWER_PYTHON]
+            if outcome["kube_proxy_mode"] and "kube_proxy_mode" in request.arguments:
+                for values in (request.options.values, request.arguments):
+                    values["kube_proxy_mode"] = outcome["kube_proxy_mode"]
+            is_module = step in MODULE_ORDER
+            self._record.results[step] = StepResult(digest_of(request.options.values), request.arguments,
+                                                    request.explained(result) if is_module else result,
+                                                    is_check or not is_module)
+        return {}
+
+    def _requests(self, action: Any, options: dict[str, Options]) -> dict[str, RuleRequest]:
+        """Send the files of the steps, up to one whose files are invalid. Raises its error if it is the first."""
+        sender, requests = RuleRequests(action, self._variables.raw), {}
+        for step, of_step in options.items():
+            try:
+                requests[step] = sender.request(of_step)
+            except AnsibleActionFail:
+                if not requests:
+                    raise
+                break
+        return requests
+
+    def _alone(self, step: str, options: Options, is_check: bool) -> StepResult:
+        if not is_check:
+            self._forget_results()
+        action = self._load(_MODULES.get(step, step), is_check)
+        result = action.run_module(options, self._variables.raw)
+        self._record.results[step] = StepResult(digest_of(options.values), action.sent_arguments, result, is_check)
+        return self._record.results[step]
+
+    def _forget_results(self) -> None:
+        """Drop what the steps have found before a write, except which modules had a configuration."""
+        self._record.results = {step: known for step, known in self._record.results.items() if step == STORED}
+
+    def _load(self, module: str, is_check: bool) -> Any:
+        action = load_action(self._action, KUBE_PROXY, module, {}, self._variables.templar)
+        action._task.check_mode = is_check
+        return action
+
+    def with_of_ansible(self, result: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a result with what Ansible has added to the executions since the last call."""
+        merged = dict(result)
+        while self._outcomes:
+            outcome = self._outcomes.pop()
+            for key in ("warnings", "deprecations"):
+                if outcome.get(key):
+                    merged[key] = [*outcome[key], *(merged.get(key) or ())]
+            if outcome.get("ansible_facts"):
+                merged["ansible_facts"] = {**outcome["ansible_facts"], **merged.get("ansible_facts", {})}
+        return merged

@@ -1,0 +1,94 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Turns the options of a module into its arguments on a node, and its result back into the user's terms."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import ansible.constants as C
+from ansible.errors import AnsibleActionFail
+from ansible.module_utils.common.validation import check_type_list
+from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.utils.display import Display
+
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ..cluster.host_nodes import node_candidates
+from ..cluster.pod_names import name_endpoints
+from ..cluster.reduce import ReducedFile, reduce_files
+from ..cluster.sources import find_on_controller
+from ..option_variables import rewrite_messages
+from ..settings import Options, Variables
+from .transfer import ensure_on_node, remote_state_dir
+
+display = Display()
+
+
+class RuleRequest(NamedTuple):
+    """One run of a module."""
+
+    options: Options
+    #: What the node gets.
+    arguments: dict[str, Any]
+    source: ReducedFile | None
+
+    def explained(self, result: dict[str, Any]) -> dict[str, Any]:
+        """Return a result with its warnings, and with the names that the user knows."""
+        options, arguments, source = self
+        if source and result.get("traffic"):
+            name_endpoints(result["traffic"], source.pod_names)
+        if warnings := result.pop(WARNINGS, None):
+            result["warnings"] = [*(result.get("warnings") or ()), *warnings]
+        if "cluster_sha256" in arguments:
+            # Messages name the user's files, not the copy on the node.
+            given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
+            return rewrite_messages(result, lambda text: options.name_variables(text.replace(sent, given)))
+        return rewrite_messages(result, options.name_variables)
+
+
+class RuleRequests:
+    """The requests of one execution, which share the cluster files that were sent for it."""
+
+    def __init__(self, action: Any, variables: Mapping[str, Any]) -> None:
+        """``action``: the plugin of the task."""
+        self._action, self._variables = action, variables
+        #: Where the node has each file, by its path in the node's cache.
+        self._paths: dict[str, str] = {}
+
+    def request(self, options: Options) -> RuleRequest:
+        """Send what a module needs. Raises ``AnsibleActionFail``."""
+        arguments, source = dict(options.values), None
+        try:
+            if arguments.get("cluster") and not boolean(arguments.get("remote_src"), strict=False):
+                source = self._send_cluster_file(arguments)
+            if source:
+                is_own_host = not self._action._task.delegate_to and not arguments.get("saves")
+                variables = Variables.of_task(self._action, self._variables)
+                arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"), variables,
+                                                               is_own_host)
+        except ClusterFileError as error:
+            raise AnsibleActionFail(options.name_variables(str(error))) from None
+        return RuleRequest(options, arguments, source)
+
+    def _send_cluster_file(self, arguments: dict[str, Any]) -> ReducedFile | None:
+        """Replace ``cluster`` by a path on the node, and return the file that was sent.
+
+        Returns None if the module does not read the file in this state. Raises ``ClusterFileError``.
+        """
+        state, exclusive = arguments.get("state") or "present", arguments.get("exclusive")
+        removes_entries = state == "absent" and exclusive is not None and not boolean(exclusive, strict=False)
+        if state not in ("present", "rendered") and not removes_entries:
+            return None
+        source = reduce_files(find_on_controller(self._action, "cluster", arguments["cluster"]), C.DEFAULT_LOCAL_TMP,
+                              display.vv)
+        folder, file_name = remote_state_dir(arguments).file(CACHE), source.sha256 + CACHE_SUFFIX
+        in_cache = f"{folder}/{file_name}"
+        if in_cache not in self._paths:
+            self._paths[in_cache], cached = ensure_on_node(self._action, source.path, source.sha256, folder, file_name)
+            display.vv(f"nodenet: {file_name} {'is there' if cached else 'was sent'}")
+        arguments.update(cluster=[self._paths[in_cache]], remote_src=True, cluster_sha256=source.sha256)
+        return source
