@@ -105,12 +105,13 @@ import gc
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.module_exit import exit_with
-from ..module_utils.commands.node_audit import respond
-
 
 def main() -> None:
     """Run the module."""
+    # Each playbook reads the documentation above, and must not load the audit for that.
+    from ..module_utils.commands.module_exit import exit_with
+    from ..module_utils.commands.node_audit import respond
+
     module = AnsibleModule(argument_spec={
         "snapshot": {"type": "dict", "default": {}},
         "modules": {"type": "dict"},

@@ -3,8 +3,6 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds a module that changes rules by its name, for the commands that run several. Each imports only its own code."""
 
-# pylint: disable=import-outside-toplevel
-
 from __future__ import annotations
 
 from typing import Any

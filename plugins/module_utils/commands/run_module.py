@@ -17,7 +17,6 @@ from ..blanks import is_blank, read_blanks
 from ..cluster.fields import ObjectError
 from ..cluster.input import with_one_file
 from ..finding import text_of
-from ..kube_proxy.unnamed_services import unnamed_removals
 from ..messages import first_names, printable
 from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
@@ -65,6 +64,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         if future_node and result.plans:
             context.warnings += future_node.package_warnings(result.plans[0].name)
         if options.state == "absent" and params.get("services"):
+            from ..kube_proxy.unnamed_services import unnamed_removals
+
             context.warnings += unnamed_removals(params["services"], result.plans)
     except ObjectError as error:
         raise _with_blanks(error, options) from None

@@ -8,8 +8,6 @@ says so. Each other module runs for real up to the point where it would write. I
 result. Otherwise it gets none, and neither do the steps after it, because its changes can affect them.
 """
 
-# pylint: disable=import-outside-toplevel
-
 from __future__ import annotations
 
 import gc

@@ -18,7 +18,6 @@ from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, other_
 from ..netfilter.kernel.nft import has_rules
 from ..netfilter.model import IPV4
 from ..netfilter.nftables.model import NFT_FAMILIES
-from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
 from ..node_state.state import NodeState
 from .newer import NewerVersion
@@ -151,5 +150,8 @@ def _node_state(options: RunOptions) -> NodeState:
     if options.state == "rendered":
         return NodeState()
     if options.saves:
+        # A run on a node loads no reader of saved files.
+        from ..node_state.from_files import SavedState
+
         return SavedState(options.saves)
     return KernelState(options.lock_timeout, options.is_audit)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.kernel.backend import merge_backends
@@ -17,7 +18,9 @@ from ..netfilter.nftables.spelling import without_counts
 from ..node_state.state import NodeState
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.host import Addresses
-from ..trace.parse.from_mixed import NativePart
+
+if TYPE_CHECKING:
+    from ..trace.parse.from_mixed import NativePart
 
 
 def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ()) -> RuleSet:
@@ -55,6 +58,8 @@ def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, 
     dump = node.dumps(family).get(NFT) if backend == NFT else None
     if dump is None or not dump.native_tables:
         return {}
+    from ..trace.parse.from_mixed import NativePart
+
     parts = {}
     for name in dump.native_tables.intersection(dump.tables):
         try:

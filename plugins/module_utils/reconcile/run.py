@@ -9,7 +9,6 @@ from collections.abc import Callable
 
 from ..netfilter.kernel.repetition import renew_limit
 from ..netfilter.model import FAMILIES
-from .additions.plan import plan_with_additions
 from .context import RunContext
 from .dataplane import Dataplane
 from .reconcile import reconcile
@@ -36,6 +35,9 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         if options.state == "gathered":
             return RunResult(gathered=dataplane.gather(context), timings=context.timer.timings)
         if context.newer and options.state == "present":
+            # This loads both dataplanes.
+            from .additions.plan import plan_with_additions
+
             plan = plan_with_additions(dataplane, context, context.newer)
         else:
             plan = dataplane.plan(context)

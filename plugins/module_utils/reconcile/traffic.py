@@ -14,7 +14,6 @@ from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..trace.compare.effects import LOSSES
 from ..trace.compare.pools import CALICO_TABLE, Pools
-from ..trace.compare.rows import traffic_of
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects, unfinished_of
 from ..trace.model.limits import MOST_DESTINATIONS
@@ -39,6 +38,9 @@ def known_pods(family: str, networks: Iterable[str]) -> KnownAddresses:
 def traffic_on(node: NodeState, changes: Iterable[RulesChange], service_of: Callable[[str], str],
                limit: int = MOST_DESTINATIONS) -> TrafficEffects:
     """Return the result of ``traffic_of``, with what the node knows about the hosts and pools around it."""
+    # A run without changes loads no code that compares traffic.
+    from ..trace.compare.rows import traffic_of
+
     return traffic_of((_with_surroundings(change, node) for change in changes), service_of, limit)
 
 

@@ -96,7 +96,7 @@ def plays(values):
              "calico_masq": {"pools": values["pools"], "dataplane": "iptables"},
              "floating_ip": {"mappings": values["mappings"], "dataplane": "iptables"},
              "service_loop_block": {"cidrs": values["cidrs"], "dataplane": "iptables"},
-             "calico_host_ips": {"dataplane": "iptables", "addresses": {"eth0": ["192.0.2.11"]}}}
+             "calico_host_ips": {"dataplane": "iptables", "addresses": [{"address": "192.0.2.11", "interface": "eth0"}]}}
     save = {"ansible.builtin.copy": {"dest": "{{ playbook_dir }}/{{ inventory_hostname }}.json",
                                      "content": f"{{{{ [{', '.join(RESULTS.values())}] | to_json }}}}"},
             "delegate_to": "localhost", "check_mode": False, "diff": False,
@@ -106,7 +106,7 @@ def plays(values):
                 "kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
                 "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
                 "calico_nat_service_loop_block_cidrs": values["cidrs"],
-                "calico_nat_host_ips_addresses": {"eth0": ["192.0.2.11"]}}},
+                "calico_nat_host_ips_addresses": [{"address": "192.0.2.11", "interface": "eth0"}]}},
             {"hosts": "tasks", "gather_facts": False, "module_defaults": {"group/metal.nodenet.nodenet": shared},
              "tasks": [*({f"metal.nodenet.{module}": options, "register": RESULTS[module]}
                          for module, options in tasks.items()), save]}]

@@ -17,8 +17,6 @@ from ..model.host import Addresses, FindSet, Host
 from ..model.ranges import Ranges, members
 from ..model.routing import Routing
 from ..model.rules import BaseChain, RuleTable
-from ..parse.from_iptables import IptablesTable
-from ..parse.from_nftables import NftablesTable
 from .balancer import Balancer
 
 if TYPE_CHECKING:
@@ -44,10 +42,7 @@ class RuleSet(Host):
         self._load(tables)
 
     def _load(self, tables: AnyTables) -> None:
-        self.models = {name: self.models[name] if self.tables.get(name) is table else
-                       NftablesTable(name, table, self) if isinstance(table, NftTable) else
-                       self.native[name].model(name, table, self, self._cache) if name in self.native else
-                       IptablesTable(name, table, self, self._cache) for name, table in tables.items()}
+        self.models = {name: self._model_of(name, table) for name, table in tables.items()}
         self.tables = tables
         #: The base chains of each hook, in their order.
         self.hooks: dict[str, list[BaseChain]] = {}
@@ -57,6 +52,19 @@ class RuleSet(Host):
         self._named: list[int] | None = None
         #: The new addresses, sorted, and tables, chains and rules by new address.
         self._translations: tuple[list[int], dict[int | None, list[tuple[str, str, str]]]] | None = None
+
+    def _model_of(self, name: str, table: Table | NftTable) -> RuleTable:
+        # Every run imports this class, but a run without changes loads no parser.
+        from ..parse.from_iptables import IptablesTable
+        from ..parse.from_nftables import NftablesTable
+
+        if self.tables.get(name) is table:
+            return self.models[name]
+        if isinstance(table, NftTable):
+            return NftablesTable(name, table, self)
+        if name in self.native:
+            return self.native[name].model(name, table, self, self._cache)
+        return IptablesTable(name, table, self, self._cache)
 
     def with_tables(self, tables: AnyTables, find_set: FindSet | None = None) -> RuleSet:
         """Return a rule set of the same node with other tables, and with other sets if ``find_set`` is given."""
