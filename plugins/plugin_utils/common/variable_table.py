@@ -68,6 +68,7 @@ _ON_NODES = f"{_READ_CLUSTER} prepare rollback remove ipvs_cleanup follow"
 _GIVES_OBJECTS = "the plan pins the objects, whatever their source is"
 _CHECKS_OBJECTS = "it only checks the objects, which the plan pins"
 _SELECTS_HOSTS = "apply refuses each host that is not in the plan"
+_ACCEPTS_SHOWN = "it accepts only the losses that the plan has shown"
 _NETWORKS = "networks that must not overlap with each other or with IP pools"
 
 #: In the order of the manual.
@@ -143,6 +144,11 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "apply": "effects on connections that this run must not have, such as [losses]. A node with such changes "
                  "keeps its old rules. See docs/plans.md. It adds to node_refuse and kube_nat_refuse"},
         pin=Pin.MORE_ENTRIES),
+    "nodenet_accept": _setting("list", "plan apply", {
+        "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
+                "shop/old-web, 198.51.100.10 or HelmRelease/*. It adds to node_accept. See docs/review.md",
+        "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
+        protects=False, harmless=_ACCEPTS_SHOWN),
     "nodenet_serial": _setting("list", "apply remove ipvs_cleanup", {
         "apply": "sizes of the batches. In the inventory, the value of the first host counts"},
         default=[1, "20%", "100%"], per_host=False, pin=Pin.SMALLER_BATCHES),
@@ -235,6 +241,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     # Variables of the roles that protect a window, or that have a meaning of their own in a playbook.
     **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
                     _setting("list", "apply", {}, pin=Pin.MORE_ENTRIES)),
+    "node_accept": _setting("list", "apply", {}, protects=False, harmless=_ACCEPTS_SHOWN),
     **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (
         ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),
         ("kube_nat_expect_plan", "str"), ("calico_nat_expect_plans", "dict"))},

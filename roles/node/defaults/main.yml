@@ -19,5 +19,6 @@ node_takeover: false
 node_verify: true
 node_diff_limit: 5000
 node_refuse: []
+node_accept: []
 node_guard: ""
 node_expect_plans: {}

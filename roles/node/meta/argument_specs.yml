@@ -120,6 +120,12 @@ argument_specs:
             adds the effects in C(nodenet_refuse).
         type: list
         elements: str
+      node_accept: &node_accept
+        description:
+          - Subjects whose losses are not refused, as the summary prints them, such as C(shop/old-web) or
+            C(198.51.100.10). In a pattern, C(*) stands for any text. Their lines stay in the summary, marked as accepted.
+        type: list
+        elements: str
       node_guard: &node_guard
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the node. The modules write only while it
@@ -156,6 +162,7 @@ argument_specs:
       node_verify: *node_verify
       node_diff_limit: *node_diff_limit
       node_refuse: *node_refuse
+      node_accept: *node_accept
       node_guard: *node_guard
       node_expect_plans: *node_expect_plans
   remove:

@@ -42,7 +42,8 @@ _REPLACED: dict[str, Any] = {
     "nodenet_hosts": _GROUP, "nodenet_serial": "100%", "nodenet_plan": "", "nodenet_current_endpoints": False,
     "nodenet_probes": [], "nodenet_probe_tasks": "", "nodenet_max_service_loss_percent": 100,
     "nodenet_commit_confirm": False, "nodenet_strict": False,
-    "nodenet_refuse": [], "node_refuse": [], "kube_nat_refuse": [], "calico_nat_refuse": []}
+    "nodenet_refuse": [], "node_refuse": [], "kube_nat_refuse": [], "calico_nat_refuse": [],
+    "nodenet_accept": [], "node_accept": []}
 
 
 def environment(project: Path) -> dict[str, str]:
