@@ -8,15 +8,24 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node, refusal
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import PLAN_AGAIN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusal import (
+    advice,
+    refusal_texts,
+    unused_warnings,
+    with_advice,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of, results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
@@ -44,7 +53,7 @@ class ActionModule(Step):
             modules = NodeModules(self, self.variables, cluster)
             plan, failure = check_node(self.host, modules, Window.of_host(self.host), judges_losses)
             if judges_losses and not failure:
-                plan.record(_RESULTS, self.host, modules.refuses_losses)
+                plan.record(_RESULTS, self.host, modules.gate)
         except INPUT_ERRORS as error:
             failure = {"failed": True, "msg": str(error)}
         outcome = outcomes.FAILED if TIMED_OUT.get(self.host) else outcomes.REFUSED
@@ -57,7 +66,9 @@ class ActionModule(Step):
         compared = _COMPARED.all()
         _COMPARED.clear()
         passed = [host for host, text in compared.items() if not json.loads(text)[1]]
-        losses = _judge_losses(passed) if judges_losses else {}
+        fleet = _judge_losses(passed) if judges_losses else Fleet()
+        refusing = dict.fromkeys(host for harm in fleet.verdict.refused for host in harm.hosts)
+        losses = {host: refusal(first_of(refusal_texts(fleet.verdict, fleet.changes, host), ". ")) for host in refusing}
         compared.update({host: json.dumps([outcomes.REFUSED, problem]) for host, problem in losses.items()})
         groups: dict[tuple[str, str], list[str]] = {}
         for host in self.variables.get("ansible_play_hosts_all"):
@@ -72,16 +83,18 @@ class ActionModule(Step):
         causes = first_of((f"{compact_hosts(hosts)}: {problem}" for (_outcome, problem), hosts in groups.items()), ". ")
         reason = _REFUSED if losses.keys() == set(stopped) else f"{_NOT_AS_PLANNED}. {causes}"
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
-                "msg": f"{compact_hosts(stopped)}: {reason}"}
+                "msg": with_advice(f"{compact_hosts(stopped)}: {reason}", fleet.verdict)}
 
 
-def _judge_losses(hosts: list[str]) -> dict[str, str]:
-    """Return the refused losses by host. Note the floating IPs that move, for the check before each batch."""
-    fleet = read_fleet(results_folder(_RESULTS), sorted(hosts), {})
+def _judge_losses(hosts: list[str]) -> Fleet:
+    """Return the verdict with its summary. Note the floating IPs that move, for the check before each batch."""
+    shown = {host: Window.of_host(host).shown_losses(host) for host in hosts}
+    fleet = read_fleet(results_folder(_RESULTS), sorted(hosts), {}, shown)
     TAKEN_OVER.clear()
-    for address in fleet.taken_over:
+    for address in fleet.verdict.taken_over:
         TAKEN_OVER.add(address)
-    refused = fleet.refused
-    problems = {host: refusal(first_of((line.sentence for line in refused if host in line.hosts), ". "))
-                for host in fleet.refusing}
-    return {host: problem for host, problem in problems.items() if problem}
+    for warning in unused_warnings(fleet.verdict):
+        Display().warning(printable(warning))
+    for text in (*(line.plain_text for line in fleet.changes if line.is_accepted), *advice(fleet.verdict)):
+        show(printable(text))
+    return fleet

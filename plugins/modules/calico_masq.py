@@ -241,9 +241,13 @@ traffic:
       about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
     - A change of a Service has the C(addresses) and C(port) of its frontend, and C(frontend) says whether that is
       V(added), V(removed) or V(kept). A node port has no addresses.
-    - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod) or
-      V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the hosts in new
-      pools that pods lose.
+    - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
+      V(no-pod) or V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the
+      hosts in new pools that pods lose.
+    - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
+      them. Both can be missing.
+    - C(unlisted) has the losses, unknown effects and changes for floating IPs that C(changes) has no room for, without
+      their chains. It is missing if there are none.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes

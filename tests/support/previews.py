@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview import PreviewRequest, preview
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host_remarks import host_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.input import PreviewInput
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import (
@@ -23,12 +24,12 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.store
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import ManifestSources
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import report_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import REFUSED_EFFECTS
 
 NODES = {"node1": ["192.0.2.11", "192.0.2.111"], "node2": ["192.0.2.12"]}
 
 
-def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), mode="iptables", modules=tuple(MODULES)):
+def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), mode="iptables", modules=tuple(MODULES),
+              accept=()):
     """Return the result of ``plan_report``. The files of the report are in ``folder``."""
     paths = {}
     for name, documents in (("head", head), ("base", base), ("deleted", deleted)):
@@ -44,7 +45,7 @@ def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), m
         params = {name: {**_defaults(name), **given} for name in modules}
         request = PreviewRequest(params, modules, files, True, facts.empty_pools)
         response = json.loads(json.dumps(preview(request, state_without_rules(host, addresses))))
-        results = {name: {**result, REFUSED_EFFECTS: refuse} for name, result in response["modules"].items()}
+        results = {name: {**result, **Gate(refuse, accept).as_fields()} for name, result in response["modules"].items()}
         results[modules[0]][REMARKS] = host_remarks(facts, response)
         (folder / "results" / host).mkdir(parents=True, exist_ok=True)
         for name, result in {**results, "outlook": response.get("outlook") or {}}.items():

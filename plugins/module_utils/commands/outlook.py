@@ -19,6 +19,7 @@ from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
 from ..netfilter.kernel.native_text import table_text
 from ..netfilter.nftables.model import NftTable
+from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
@@ -26,6 +27,7 @@ from ..reconcile.definition import ModuleDefinition
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import ALL_DESTINATIONS
 from ..reconcile.whole_run import JointChange, WholeRun
+from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import intersect, only, subtract, union
@@ -70,7 +72,14 @@ def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | No
             "cluster_cidrs": [cidr for change in whole.changes if has_new_pool
                               for cidr in _cluster_cidrs(change.after)],
             "addresses": [route.address for route in node.local_routes()],
-            "routes": routes, "has_all_routes": has_all_routes}
+            "routes": routes, "has_all_routes": has_all_routes,
+            "pods": _places(node, [pod for side in (before, after) for pod in side.get(FLOATING_IPS, {}).values()])}
+
+
+def _places(node: NodeState, pods: Sequence[str]) -> dict[str, str]:
+    """Return the ``PodPlace`` of each address."""
+    around = {family: Surroundings.of(node.read(NETWORK), family) for family in set(map(family_of, pods))}
+    return {pod: around[family_of(pod)].place_of(network_ranges(pod)).value for pod in pods}
 
 
 def _entries(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:

@@ -36,7 +36,7 @@ from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
 from ..reconcile.replacement import Replacement
 from ..reconcile.result import RunResult
-from ..reconcile.traffic import ALL_DESTINATIONS, EMPTY_POOLS, traffic_on
+from ..reconcile.traffic import ALL_DESTINATIONS, EMPTY_POOLS, HAS_PROPOSED_PODS, traffic_on
 from ..reconcile.whole_run import JointChange
 from ..state_dir import StateDir
 from ..trace.compare.traffic import foreign_source_warnings
@@ -101,6 +101,8 @@ def preview(request: PreviewRequest, node: NodeState) -> dict[str, Any]:
         changing = [name for name, module_result in run.results.items() if module_result.changed]
         is_joint = len(changing) > 1 and all(run.results[name].diff for name in changing)
         result["outlook"] = outlook_of(joint, node, joint.traffic(run.limit) if is_joint else None)
+        # The objects say where the pods are. A new one has no route yet.
+        result["outlook"]["pods"] = {}
     return result
 
 
@@ -123,6 +125,7 @@ class _Preview:
         self.limit = ALL_DESTINATIONS if request.is_gate else MOST_DESTINATIONS
         self.state = AssumedState(node)
         self.state.facts[EMPTY_POOLS] = request.empty_pools
+        self.state.facts[HAS_PROPOSED_PODS] = True
         self.settled: dict[str, _Settled] = {}
         self.results = dict.fromkeys(request.modules, RunResult(PlanSummary()))
         #: The plans that lead from the present objects to the proposed ones.

@@ -25,6 +25,8 @@ from .node_rules import nftables_tables
 ALL_DESTINATIONS = sys.maxsize
 #: The fact of a node state that has the networks of ``Surroundings.empty_pools``.
 EMPTY_POOLS = "empty pools"
+#: The fact of a node state which says that floating IPs come from proposed Pods, which have no routes yet.
+HAS_PROPOSED_PODS = "has proposed pods"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 
@@ -48,6 +50,8 @@ def _with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     family = change.before.family
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(empty_pools=empty_pools))
+    if node.facts.get(HAS_PROPOSED_PODS):
+        change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
         pools = Pools.of(change.after.with_tables(tables))
         # On a node with both dataplanes, the sets of iptables can change.

@@ -5,15 +5,20 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
-from ...module_utils.trace.compare.effects import LOSSES
 from ..common.host_notes import HostNotes
-from ..common.report.results import OUTLOOK, REFUSED_EFFECTS, Recorder
+from ..common.report.groups import module_result
+from ..common.report.results import OUTLOOK, Recorder
 from ..common.report.values import first_of
+from .evidence import HostEvidence
+from .gate import Gate
 from .host_record import HostRecord
-from .losses import node_traffic, refused_losses
+from .losses import ShownLosses, node_traffic
 from .modules import Demands, NodeModules, failure_of
+from .report.refusal import harm_texts, with_advice
+from .verdict import judge
 from .window import Window
 
 #: The floating IPs that move between the hosts of this run, as the check of all nodes has found them.
@@ -27,12 +32,18 @@ class NodePlan(NamedTuple):
     #: The result of ``commands/outlook.py``, if it is needed.
     outlook: dict[str, Any] | None = None
 
-    def record(self, folder: str, host: str, refuses_losses: bool) -> None:
+    def record(self, folder: str, host: str, gate: Gate) -> None:
         """Write the results for a report about all hosts."""
         for name, result in self.results.items():
-            Recorder(folder, host, name).write({**result, REFUSED_EFFECTS: [LOSSES] if refuses_losses else []})
+            Recorder(folder, host, name).write({**result, **gate.as_fields()})
         if self.outlook:
             Recorder(folder, host, OUTLOOK).write(self.outlook)
+
+    def evidence(self, gate: Gate, shown: ShownLosses | None = None) -> HostEvidence:
+        """Return what a verdict needs of the results."""
+        now = datetime.now(timezone.utc)
+        modules = [module_result(name, {**result, **gate.as_fields()}, now) for name, result in self.results.items()]
+        return HostEvidence.of(modules, self.outlook, shown)
 
 
 def demands_of_check(window: Window) -> Demands:
@@ -60,14 +71,11 @@ def check_node(host: str, modules: NodeModules, window: Window, needs_outlook: b
         plan = plan._replace(outlook=modules.outlook(plan.results, is_gate=judges_losses))
     if plan.outlook and plan.outlook.get("failed"):
         return plan, failure_of(OUTLOOK, plan.outlook)
-    problem = _loss_problem(host, plan, window, modules.refuses_losses and not needs_outlook) if judges_losses else ""
+    problem = window.loss_problem(host, plan.results, node_traffic(*plan)) if judges_losses else ""
+    if judges_losses and not (problem or needs_outlook):
+        verdict = judge({host: plan.evidence(modules.gate, window.shown_losses(host))}, taken_over=TAKEN_OVER.all())
+        problem = with_advice(refusal(first_of(harm_texts(verdict.refused), "; ")), verdict)
     return plan, _refused(problem)
-
-
-def _loss_problem(host: str, plan: NodePlan, window: Window, refuses_losses: bool) -> str:
-    traffic = node_traffic(*plan)
-    refused = refused_losses(traffic, TAKEN_OVER.all()) if refuses_losses else ()
-    return window.loss_problem(host, plan.results, traffic) or refusal(first_of(refused, "; "))
 
 
 def _refused(problem: str) -> dict[str, Any] | None:

@@ -117,10 +117,14 @@ class EnforcedPlan:
             if current and not causes:
                 yield f"{module}: expect_plan: the node or the input has changed since the plan"
 
+    def shown_losses(self, host: str) -> ShownLosses:
+        """Return the losses that the plan has shown for a host."""
+        return ShownLosses(frozenset(self._plan["losses"].get(host, ())), bool(self._plan.get("losses_in_old_words")),
+                           is_shortened="verdict" not in self._plan)
+
     def loss_problem(self, host: str, results: _Results, traffic: Traffic) -> str:
         """Compare the losses that the modules would cause together with those that the plan has shown."""
         hashes = self._plan["hosts"][host]
         is_as_planned = all(result.get("plan_sha256") == hashes.get(name) for name, result in results.items())
-        shown = ShownLosses(self._plan["losses"].get(host, ()), bool(self._plan.get("losses_in_old_words")))
-        texts = first_of(shown.unshown(traffic, is_as_planned), "; ")
+        texts = first_of(self.shown_losses(host).unshown(traffic, is_as_planned), "; ")
         return texts and f"nodenet_strict: {self._name} did not show these lost connections: {texts}"

@@ -22,9 +22,10 @@ from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
+from .gate import Gate, refuses_losses
 from .host_record import HostRecord
 from .host_steps import GUARD_STATUS, HostSteps, steps_of_node
-from .losses import node_traffic, refuses_losses
+from .losses import node_traffic
 from .review import with_options
 
 #: What the tasks of the role ``node`` set. So ``settings.py`` decides everything for them and for this file alike.
@@ -72,6 +73,11 @@ class NodeModules:
     def refuses_losses(self) -> bool:
         """Whether the host refuses losses of all modules together."""
         return refuses_losses(self._variables)
+
+    @property
+    def gate(self) -> Gate:
+        """What the host demands of a verdict."""
+        return Gate.of(self._variables)
 
     def look(self, demands: Demands) -> dict[str, Any]:
         """Check all steps of apply in one execution, for its later tasks. Return what Ansible has added."""

@@ -24,6 +24,7 @@ from ..common.report.results import error_of, results_folder
 from ..common.settings import STORED_BEFORE, Variables, prefix_of
 from ..common.task_result import shown_as_skipped
 from .decision import NodePlan
+from .gate import Gate
 from .host_record import HostRecord, ReviewStage
 from .host_steps import STORED
 from .modules import NodeModules
@@ -116,9 +117,7 @@ class HostReview:
             modules = NodeModules(self._action, self._variables, "")
             modules.sent.update({module: step.sent for module, step in known.items()})
             outlook = modules.outlook(results, is_gate)
-        if outlook and outlook.get("failed") and is_gate:
-            raise AnsibleActionFail(f"losses are refused, and cannot be determined: {error_of(outlook)}")
-        NodePlan(results, outlook).record(_RESULTS, self._host, is_gate)
+        NodePlan(results, outlook).record(_RESULTS, self._host, Gate.of(self._variables))
 
     def summarise(self) -> dict[str, Any]:
         """Print the summary, unless the task of another host has done that. Return ``refusal``, and the statistics."""
@@ -137,7 +136,7 @@ class HostReview:
         show_report([*changes, *([""] if changes else []), *format_table(fleet), "", format_summary(fleet)],
                     red=[line for line, is_loss in changes.items() if is_loss])
         # All hosts stop, because the change of one can depend on that of another.
-        refusal = plan_failure_message(fleet, ()) if fleet.refused else ""
+        refusal = plan_failure_message(fleet, ()) if fleet.verdict.refused else ""
         for record in records:
             # If the play ignores an error or a refusal, each module must refuse its own losses.
             is_approved = not (self._is_check or refusal or record.host in fleet.failed)

@@ -9,17 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleError
-from ansible.module_utils.common.validation import check_type_list
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
-from ...module_utils.trace.compare.effects import LOSSES
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.selection.tags import TagOptions
 from ..common.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
 from ..common.templating import evaluate
+from .gate import refuses_losses
 from .host_record import HostRecord, ReviewStage
 from .host_steps import HostSteps, steps_of_node
-from .losses import refuses_losses
 from .modules import accept_losses
 
 _GROUP = "group/metal.nodenet.nodenet"
@@ -39,9 +37,7 @@ class RoleSteps:
     @property
     def refuses_losses(self) -> bool:
         """Whether the host refuses losses of all modules together."""
-        if self._role == "node":
-            return refuses_losses(self.variables)
-        return LOSSES in check_type_list(self.variables.read(f"{self._role}_refuse") or [])
+        return refuses_losses(self.variables)
 
     def expected_steps(self) -> list[str]:
         """Return the steps that variables and tags select. If a variable is invalid, its task reports that."""

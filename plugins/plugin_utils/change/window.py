@@ -13,6 +13,7 @@ from ...module_utils.messages import first_names
 from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
 from .enforce import PLAN_AGAIN, EnforcedPlan
+from .losses import ShownLosses
 from .modules import NodeModules
 from .window_settings import WindowSettings
 
@@ -69,6 +70,10 @@ class Window:
     def compares_losses(self) -> bool:
         """Whether only the losses of the plan are accepted."""
         return self.is_strict and self.plan is not None
+
+    def shown_losses(self, host: str) -> ShownLosses | None:
+        """Return the only losses that a host can accept; None if no plan limits them."""
+        return self.plan.shown_losses(host) if self.plan else None
 
     def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], traffic: Traffic) -> str:
         """Return the losses of a host that a strict window refuses; empty if there are none."""

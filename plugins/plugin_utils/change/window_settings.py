@@ -25,7 +25,7 @@ from ..common.selection.host_pattern import first_host
 from ..common.settings import Variables, as_switch
 from ..common.templating import as_template, as_text
 from ..common.variable_table import VARIABLES
-from .losses import refuses_losses
+from .gate import refuses_losses
 from .probes import describe_probe, probe_steps
 
 SERIAL = "nodenet_serial"

@@ -31,8 +31,9 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import node_traffic, refused_losses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
 from support import random_windows
 from support.builders import endpoint, endpoint_slice, service
 from support.connections import LONG
@@ -253,11 +254,25 @@ class Windows:
     def plan(self, inventory, folder):
         """Return what a plan says about all nodes, and whether apply refuses its losses on some node."""
         plans = {host: self._plan_node(inventory, host) for host in NODES}
+        fleet, is_refused = self._judge(plans, folder, [])
+        red = {subject for line in fleet.changes if line.is_loss for subject in line.subjects}
+        assert red == {harm.subject for harm in fleet.verdict.refused}
+        accepting, stays_refused = self._judge(plans, folder, sorted(red))
+        assert not stays_refused and not accepting.verdict.refused and not accepting.verdict.unused
+        assert all(line.is_accepted for line in accepting.changes if line.is_loss)
+        for subject in red:
+            partly, stays_refused = self._judge(plans, folder, sorted(red - {subject}))
+            assert stays_refused and {harm.subject for harm in partly.verdict.refused} == {subject}
+        return fleet, is_refused
+
+    def _judge(self, plans, folder, accepted):
+        gate = Gate(["losses"], accepted)
         for host, plan in plans.items():
-            plan.record(str(folder), host, refuses_losses=True)
+            plan.record(str(folder), host, gate)
         fleet = read_fleet(folder, NODES, {})
-        assert not fleet.failed and not fleet.unfinished
-        return fleet, any(list(refused_losses(node_traffic(*plan), fleet.taken_over)) for plan in plans.values())
+        assert not fleet.failed
+        return fleet, any(judge({host: plan.evidence(gate)}, taken_over=fleet.verdict.taken_over).refused
+                          for host, plan in plans.items())
 
     def apply(self, inventory):
         for host in NODES:
@@ -354,6 +369,6 @@ def test_a_line_is_red_exactly_if_connections_break(seed, rounds, tmp_path):
             problems = list(wrong_lines(fleet.changes, before - after, (old, inventory)))
             assert not problems, "\n".join([f"round {number}: {edits}", *problems[:5], *summary, f"before: {old}"])
             has_red_line = any(line.is_loss for line in fleet.changes)
-            assert bool(fleet.refused) == is_refused == has_red_line, summary
+            assert bool(fleet.verdict.refused) == is_refused == has_red_line, summary
             before, losses = after, losses + has_red_line
         assert losses

@@ -3,7 +3,36 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Decides whether a change is a loss: connections fail that could work before.
 
-This is the only place that decides it. Reports, the option ``refuse`` and strict windows read the result.
+It judges the rules of one node. ``plugin_utils/change/verdict.py`` joins the results of all nodes.
+
+An example: a node has 192.0.2.11/24, a route to its pod 10.244.1.10, a blackhole for 10.244.1.0/24, and a route to
+10.244.2.0/24 via 192.0.2.12. A change replaces the masqueraded pools 10.244.0.0/16 and 10.245.0.0/16 with the
+masqueraded pools 10.244.0.0/16 and 192.0.0.0/16. These sets follow:
+
+``unmasqueraded``
+    10.245.0.0/16, which was masqueraded and no longer is.
+``pooled``
+    192.0.0.0/16, which was the outside and no longer is.
+``_pod_clients``
+    10.244.1.10, which has a route, and 10.245.0.0/16, whose masquerading ends. Without routes to pods: both old pools.
+``_inside``
+    All three pools without the node's network 192.0.2.0/24, and the nodes 192.0.2.11 and 192.0.2.12.
+``_inside_endpoints``
+    The same without the rest of 192.0.0.0/16: an endpoint there existed before the pool, so it is no pod.
+
+``failing_parts`` divides the changed connections at the borders of these sets, and ``_failure`` judges each part twice:
+
+=========== ============= ============= ================= ====
+client      destination   before        after             loss
+=========== ============= ============= ================= ====
+10.244.1.10 192.0.2.50    masqueraded   ``UNMASQUERADED`` yes
+10.244.1.10 192.0.2.12    masqueraded   reaches a node    no
+10.245.0.7  203.0.113.9   masqueraded   ``UNMASQUERADED`` yes
+=========== ============= ============= ================= ====
+
+If the floating IP 198.51.100.10 led to 10.244.1.10, then 10.244.2.10 makes it a loss with ``REMOTE_POD``, and
+10.244.1.111 one with ``NO_POD``. A new floating IP for these addresses is no loss, because its connections were
+``UNSERVED`` before.
 """
 
 from __future__ import annotations
@@ -37,13 +66,15 @@ class Failure(TextEnum):
     UNMASQUERADED = "unmasqueraded"
     #: A floating IP leads to a pod on another node, so the replies do not pass this one.
     REMOTE_POD = "remote-pod"
+    #: A floating IP leads to an address that no pod has.
+    NO_POD = "no-pod"
     #: They get a source address that the node does not have, so the replies go elsewhere.
     FOREIGN_SOURCE = "foreign-source"
 
 
-#: With these, requests do not arrive. With the others, replies do not, unless the network has routes for them.
+#: With these, requests do not arrive. The others can work if the network has more routes, or if a pod starts.
 _CERTAIN = (Failure.STOPPED, Failure.UNSERVED)
-_PROBABLE = (*_CERTAIN, Failure.UNMASQUERADED, Failure.REMOTE_POD)
+_PROBABLE = (*_CERTAIN, Failure.UNMASQUERADED, Failure.REMOTE_POD, Failure.NO_POD)
 #: The share of the connections by failure, and by the foreign source that causes it.
 _Failures = Mapping[tuple[Failure, Ranges], float]
 
@@ -102,6 +133,12 @@ class LossJudge:
             return Failure.STOPPED if result_of(outcome) in STOPS else None
         if not outcome.address and (path.is_frontend or intersect(path.addresses, self._destinations.without_hosts)):
             return Failure.UNSERVED
+        if intersect(path.addresses, self._destinations.floating_ips) and subtract(
+                intersect(outcome.address, self._around.without_pods), self._rules.before.local):
+            return Failure.NO_POD
+        return self._failure_of_replies(outcome, path, pools)
+
+    def _failure_of_replies(self, outcome: Outcome, path: _Path, pools: Pools) -> Failure | None:
         if outcome.new_source:
             # A pod that connects to its own floating IP gets that address as its source.
             is_foreign = outcome.address != path.sources and foreign_address(self._rules.before, outcome.new_source)

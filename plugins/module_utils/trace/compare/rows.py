@@ -60,6 +60,15 @@ class _Content(NamedTuple):
         """Whether connections fail that could work before."""
         return any(part.is_loss for part, _from_node in self.failing)
 
+    @property
+    def floating_ip(self) -> str:
+        """The floating IP that the connections go to; usually empty."""
+        addresses = union(change.who.packets.destination for change in self.changes)
+        number = only(addresses)
+        if number is None or not intersect(addresses, self.comparison.destinations.floating_ips):
+            return ""
+        return self.comparison.rules.before.address_text(number)
+
 
 class _Comparison:
     """Compares the rules of one address family. The traces that describe the changes count towards the budget."""
@@ -116,11 +125,17 @@ def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
     rows.sort(key=lambda pair: (not pair[1].is_loss, list(Effect).index(pair[0].effects[0]), pair[0].service,
                                 pair[0].place.text))
     described = [_change(row, content) for row, content in rows[:_MAX_CHANGES]]
+    unlisted = [_change(row, content, has_chains=False) for row, content in rows[_MAX_CHANGES:]
+                if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects]
     unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), "")
-    return {"count": len(rows), "complete": not unfinished, "unfinished": unfinished,
-            "losses": sum(content.is_loss for _row, content in rows),
-            "effects": dict(Counter(effect.value for row, _content in rows for effect in row.effects)),
-            "changes": described}
+    traffic: TrafficEffects = {
+        "count": len(rows), "complete": not unfinished, "unfinished": unfinished,
+        "losses": sum(content.is_loss for _row, content in rows),
+        "effects": dict(Counter(effect.value for row, _content in rows for effect in row.effects)),
+        "changes": described}
+    if unlisted:
+        traffic["unlisted"] = unlisted
+    return traffic
 
 
 def _rows(comparison: _Comparison) -> dict[_Row, list[TrafficChange]]:
@@ -238,18 +253,19 @@ def _services_of_paths(comparison: _Comparison, rules: RuleSet, change: TrafficC
             for _verdict, branch in comparison.trace(rules, change.who.packets, change.from_node)}
 
 
-def _change(row: _Row, content: _Content) -> dict[str, Any]:
+def _change(row: _Row, content: _Content, has_chains: bool = True) -> dict[str, Any]:
     comparison, changes, _failing = content
     rules, first = comparison.rules, changes[0]
     old, new = comparison.sides(first, row.place)
-    before, after = (side.outcomes(chains_by_receiver(comparison.trace(side.rules, first.who.packets, first.from_node)))
-                     for side in (old, new))
+    before, after = (side.outcomes(chains_by_receiver(comparison.trace(side.rules, first.who.packets, first.from_node))
+                                   if has_chains else {}) for side in (old, new))
     if len(changes) > 1:
         _note_masqueraded_clients(rules, before, [(change, change.before) for change in changes])
         _note_masqueraded_clients(rules, after, [(change, change.after) for change in changes])
     subject, source, connections = _connections(row, content)
     lost = [part for part, _from_node in content.failing if part.is_loss]
-    optional = {"unused": row.place.is_unused,
+    optional = {"unused": row.place.is_unused, "floating_ip": content.floating_ip,
+                "only_from_node": all(change.from_node for change in changes),
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
                 **_frontend(row, comparison, first), **_failure(content)}

@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 from ...netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Route
 from ...node_state.parts.network import Network
-from ..model.ranges import Ranges, interface_names, intersect, only, subtract, union
+from ...text_enum import TextEnum
+from ..model.ranges import ANY, Ranges, interface_names, intersect, only, subtract, union
 from ..model.routing import UNICAST
 from ..model.values import network_ranges
 
@@ -19,6 +20,16 @@ _POD_INTERFACES = "cali"
 #: Links of these kinds lead to pods or containers, unless they have the default route.
 _INNER_KINDS = ("bridge", "dummy", "tun", *OVERLAYS)
 _LINK_LOCAL = union(map(network_ranges, ("fe80::/10", "169.254.0.0/16")))
+_DEAD_ENDS = ("blackhole", "unreachable", "prohibit")
+
+
+class PodPlace(TextEnum):
+    """Where the pod with some address is, as seen from one node."""
+
+    HERE = "here"
+    REMOTE = "remote"
+    ABSENT = "absent"
+    UNKNOWN = "unknown"
 
 
 class Surroundings(NamedTuple):
@@ -36,6 +47,8 @@ class Surroundings(NamedTuple):
     exits: Ranges = ()
     #: Pools that end, and in which the cluster has no pod. Only a preview knows these.
     empty_pools: Ranges = ()
+    #: The addresses that no route leads to, if each pod has a route. Otherwise those in a block that a route discards.
+    without_pods: Ranges = ()
 
     @classmethod
     def of(cls, network: Network, family: str) -> Surroundings:
@@ -44,11 +57,23 @@ class Surroundings(NamedTuple):
                   if route.table == MAIN_TABLE and route.type == UNICAST]
         uplinks = _uplinks(network, routes)
         direct, routed = _by_gateway(route for route in routes if not route.network.endswith("/0"))
+        own_pods = union(addresses for addresses, name in direct if name.startswith(_POD_INTERFACES))
+        on_links, behind_gateways = (union(addresses for addresses, _hop in hops) for hops in (direct, routed))
+        discarded = union(network_ranges(route.network) for route in network.routes.get(family, ())
+                          if route.table == MAIN_TABLE and route.type in _DEAD_ENDS
+                          and not route.network.endswith("/0"))
         return cls(union(addresses for addresses, name in direct if name in uplinks and only(addresses) is None),
-                   union(addresses for addresses, name in direct if name.startswith(_POD_INTERFACES)), routed,
-                   subtract(union(addresses for addresses, _gateway in routed),
-                            union(addresses for addresses, _name in direct)),
-                   union(map(interface_names, uplinks & _in_use(routes))))
+                   own_pods, routed, subtract(behind_gateways, on_links),
+                   union(map(interface_names, uplinks & _in_use(routes))),
+                   without_pods=subtract(ANY if own_pods else discarded, union([on_links, behind_gateways])))
+
+    def place_of(self, pod: Ranges) -> PodPlace:
+        """Return where the routes place the pod with an address."""
+        if intersect(pod, self.own_pods):
+            return PodPlace.HERE
+        if intersect(pod, self.remote):
+            return PodPlace.REMOTE
+        return PodPlace.ABSENT if intersect(pod, self.without_pods) else PodPlace.UNKNOWN
 
     def peers(self, pods: Ranges) -> Ranges:
         """Return the other nodes, as far as they are the gateways to some of these pods."""

@@ -44,7 +44,12 @@ class RulesChange(NamedTuple):
     pools: Pools | None = None
 
 
-class TrafficEffects(TypedDict):
+class _UnlistedChanges(TypedDict, total=False):
+    #: Those beyond the limit of ``changes`` that a verdict needs. Their outcomes have no chains.
+    unlisted: list[dict[str, Any]]
+
+
+class TrafficEffects(_UnlistedChanges):
     """The field ``traffic`` of a result."""
 
     count: int

@@ -32,9 +32,10 @@ from ...common.cluster.host_nodes import node_candidates
 from ...common.cluster.pod_names import name_endpoints
 from ...common.option_variables import rewrite_messages
 from ...common.report.pending import FINISHED
-from ...common.report.results import OUTLOOK, REFUSED_EFFECTS, Recorder
+from ...common.report.results import OUTLOOK, Recorder
 from ...common.settings import KUBE_PROXY, Options, Variables, audited_modules
 from ...common.vault import use_vault_passwords
+from ..gate import Gate, accepted_subjects
 from ..modules import NodeModules
 from .host_remarks import host_remarks
 from .placeholders import mark_placeholders
@@ -91,12 +92,15 @@ class _PreviewHost:
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]
-        request = PreviewRequest(params, concerned, files, any(refused.values()), facts.empty_pools)
+        request = PreviewRequest(params, concerned, files, any(refused.values()) or self._node.refuses_losses,
+                                 facts.empty_pools)
         response = (json.loads(json.dumps(preview(request, state))) if state
                     else self._node.command("preview", {"request": json.dumps(request)}))
         if response.get("failed"):
             return dict.fromkeys(params, response)
-        results = {name: {**rewrite_messages(result, options[name].name_variables), REFUSED_EFFECTS: refused[name]}
+        gate = Gate([*self._node.gate.refused, *(effect for name in params for effect in refused[name])],
+                    accepted_subjects(self._variables))
+        results = {name: {**rewrite_messages(result, options[name].name_variables), **gate.as_fields()}
                    for name, result in response["modules"].items()}
         first = next(iter(results.values()))
         first["warnings"] += warnings

@@ -37,6 +37,11 @@ class ObjectKey(NamedTuple):
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
     @property
+    def path(self) -> str:
+        """Such as ``Service/default/shop``."""
+        return f"{self.kind}/{self.full_name}"
+
+    @property
     def title(self) -> str:
         """Such as ``Service default/shop``."""
         return f"{one_line(self.kind)} {one_line(self.full_name)}".strip()

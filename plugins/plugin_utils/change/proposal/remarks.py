@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.text_enum import TextEnum
@@ -38,6 +38,17 @@ class Remark(NamedTuple):
     #: ``namespace/name`` of the Services that it is about. If each of them has a line, the warning joins these lines,
     #: and the remark gets none. A loss or a warning joins red lines if there are any, and a loss joins no others.
     services: tuple[str, ...] = ()
+    #: Whether the effect is unknown only because the input lacks objects. ``refuse: [losses]`` then fails on it, too.
+    lacks_input: bool = False
+
+    @property
+    def subjects(self) -> tuple[str, ...]:
+        """The names by which users accept it."""
+        return self.services or (self.key.full_name if self.key.kind == "Service" else self.key.path,)
+
+
+#: The hosts that each remark is about. None stands for the whole cluster.
+Remarks = Mapping[Remark, Sequence[str] | None]
 
 
 def unknown_remark(key: ObjectKey, file: str, text: str, reason: str = "") -> Remark:
@@ -47,5 +58,5 @@ def unknown_remark(key: ObjectKey, file: str, text: str, reason: str = "") -> Re
 
 def read_remark(fields: Sequence[Any]) -> Remark:
     """Return a remark that was stored as JSON."""
-    level, text, warning, key, file, services = fields
-    return Remark(RemarkLevel(level), text, warning, ObjectKey(*key), file, tuple(services))
+    level, text, warning, key, file, services, lacks_input = fields
+    return Remark(RemarkLevel(level), text, warning, ObjectKey(*key), file, tuple(services), lacks_input)

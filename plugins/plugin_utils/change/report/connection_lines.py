@@ -22,7 +22,9 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change, Outcome
 from ...common.report.values import first_of
 from ..preview.placeholders import MARK
+from ..verdict import Verdict
 from .lines import HostChange, SummaryLine, foreign_source_warning
+from .refusal import is_accepted
 
 #: More subjects with the same change share a line, which then names no addresses and ports.
 _MAX_DETAILED = 2
@@ -44,6 +46,7 @@ _PHRASES = {Effect.DROPPED: "connections{} are dropped", Effect.REJECTED: "conne
             Effect.UNKNOWN: "what happens to connections{} cannot be predicted"}
 _WITHOUT_REPLIES = {Failure.UNMASQUERADED: "pods reach an endpoint outside without masquerading, and get no replies",
                     Failure.FOREIGN_SOURCE: "pods get a source address that the node does not have, and no replies",
+                    Failure.NO_POD: "no pod has the address that it leads to",
                     Failure.REMOTE_POD: "its pod is on another node, so clients outside get no replies"}
 
 
@@ -73,17 +76,19 @@ class _Kind(NamedTuple):
     hosts: tuple[str, ...]
     is_loss: bool
     warning: str
+    is_accepted: bool
 
 
-def connection_lines(rows: Iterable[HostChange]) -> Iterator[SummaryLine]:
+def connection_lines(rows: Iterable[HostChange], verdict: Verdict) -> Iterator[SummaryLine]:
     """Yield a line for each Service or other subject, or for many that change in the same way on the same hosts."""
     alike: dict[_Kind, dict[str, str]] = defaultdict(dict)
-    services = set()
+    services, causes = set(), {}
     for subject, its_rows in _grouped(rows, lambda change: change.service.partition(":")[0] or change.subject).items():
         events = sorted(_events(its_rows), key=lambda event: not event.is_loss)
         hosts = tuple(dict.fromkeys(host for event in events for host in event.hosts))
+        causes[subject] = list(dict.fromkeys(cause for row in its_rows for cause in row.change.causes))
         kind = _Kind(_joined((event.general, event.hosts) for event in events), hosts, events[0].is_loss,
-                     _warning([row.change for row in its_rows]))
+                     _warning([row.change for row in its_rows]), is_accepted(verdict, causes[subject], hosts))
         alike[kind][subject] = _joined((event.text, event.hosts) for event in events)
         if its_rows[0].change.service:
             services.add(subject)
@@ -92,7 +97,8 @@ def connection_lines(rows: Iterable[HostChange]) -> Iterator[SummaryLine]:
             ([subject], text) for subject, text in texts.items()]
         for subjects, text in shared:
             yield SummaryLine(f"{first_of(subjects)}: {text}", kind.hosts, kind.is_loss, kind.warning,
-                              [subject for subject in subjects if subject in services])
+                              [subject for subject in subjects if subject in services],
+                              subjects=[cause for subject in subjects for cause in causes[subject]])
 
 
 def _warning(changes: Sequence[Change]) -> str:

@@ -12,7 +12,6 @@ from typing import Any
 
 from ....module_utils.finding import UNKNOWN
 from ....module_utils.kube_proxy.review.outline import Change
-from ....module_utils.trace.compare.effects import LOSSES
 from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import (
     Group,
@@ -25,14 +24,16 @@ from ...common.report.groups import (
     sort_groups,
     traffic_key,
 )
-from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import OUTLOOK, error_of
-from ...common.report.traffic import PLAN
-from ..losses import loss_keys, total_traffic
+from ..evidence import HostEvidence, Outlook
+from ..losses import ShownLosses, loss_keys
+from ..proposal.remarks import Remarks
 from ..review import change_keys, stored_review
+from ..verdict import Verdict, judge
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
-from .entry_lines import Outlook, taken_over
-from .lines import HostChange, SummaryLine
+from .lines import SummaryLine
+from .refusal import unused_warnings, with_rulings
+from .remark_lines import with_remarks
 from .summary import summarize
 
 
@@ -50,14 +51,9 @@ class Fleet:
     warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The ``plan_sha256`` of each module, by host.
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
-    #: What the plan shows of the losses of each host, also of those that ``taken_over`` makes up for.
+    #: What the plan shows of the losses of each host, also of those that another host makes up for.
     losses: dict[str, list[str]] = field(default_factory=dict)
-    #: The floating IPs that move from one host to another.
-    taken_over: frozenset[str] = frozenset()
-    #: The hosts whose variables refuse losses.
-    refusing: set[str] = field(default_factory=set)
-    #: Why the effects on a host are not all known, by host.
-    unfinished: dict[str, str] = field(default_factory=dict)
+    verdict: Verdict = field(default_factory=Verdict)
     #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
     reviews: dict[str, dict[str, Any]] = field(default_factory=dict)
     reviewed_changes: dict[str, list[str]] = field(default_factory=dict)
@@ -72,58 +68,63 @@ class Fleet:
         return [host for group in self.groups if group.changed for host in group.hosts]
 
     @property
-    def refused(self) -> list[SummaryLine]:
-        """The red lines about hosts that refuse losses, and the comparisons there that may have missed one."""
-        by_reason: dict[str, list[str]] = {}
-        for host in sorted(self.unfinished.keys() & self.refusing):
-            by_reason.setdefault(self.unfinished[host], []).append(host)
-        return [*(line for line in self.changes if line.is_loss and not self.refusing.isdisjoint(line.hosts)),
-                *(SummaryLine(f"{reason} on {compact_hosts(hosts)}", hosts) for reason, hosts in by_reason.items())]
-
-    @property
     def hosts_without_node(self) -> list[str]:
         """The hosts that are no Nodes of the cluster."""
         return [host for group in self.groups if not group.are_nodes for host in group.hosts]
 
 
-def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -> Fleet:
-    """Read the results ``<results>/<host>/<module>.json`` of all hosts. Raises ``ReportError``."""
+def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
+               shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None) -> Fleet:
+    """Read the results ``<results>/<host>/<module>.json`` of all hosts, and judge them. Raises ``ReportError``.
+
+    ``shown``: the losses of each host in a pinned plan. ``remarks``: those of a preview.
+    """
     fleet = Fleet()
     groups: dict[str, Group] = {}
-    outlooks: dict[str, Outlook] = {}
+    evidence: dict[str, HostEvidence] = {}
     for host in hosts:
         modules = [] if errors.get(host) else read_host(results / host)
         error = errors.get(host) or "; ".join(error_lines(modules))
         if error or not modules:
             fleet.failed[host] = error or "no module recorded a result"
             continue
-        _add_facts(fleet, host, modules)
         outlook = read_result(results / host / f"{OUTLOOK}.json") or {}
-        if outlook.get("failed"):
-            fleet.warnings.setdefault("the effects are those of each module alone, and floating IPs and pools are not "
-                                      f"checked: {error_of(outlook)}", []).append(host)
-        elif outlook:
-            outlooks[host] = Outlook(*(outlook[name] for name in Outlook._fields))
-        joint = _joint_traffic(outlook.get("traffic"), modules)
-        losses = _add_losses(fleet, host, joint, modules)
-        key = f"{group_key(modules, _reviewed_changes)} {traffic_key(joint)} {losses} {host in outlooks}"
-        group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), joint)
-        group.hosts.append(host)
-        if all(module.review for module in modules):
-            fleet.reviews[host] = {one.name: stored_review(one.review, fleet.reviewed_changes) for one in modules}
-            group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
+        evidence[host] = HostEvidence.of(modules, outlook, (shown or {}).get(host))
+        if keys := loss_keys(evidence[host].traffic):
+            fleet.losses[host] = keys
+        _add_facts(fleet, host, modules)
+        _add_to_group(fleet, groups, host, modules, outlook)
     fleet.groups = sort_groups(groups.values())
-    _add_summary(fleet, outlooks)
+    fleet.verdict = judge(evidence, list(fleet.failed), remarks)
+    _add_summary(fleet, {host: known.outlook for host, known in evidence.items() if known.outlook}, remarks or {})
     return fleet
 
 
-def _add_summary(fleet: Fleet, outlooks: Mapping[str, Outlook]) -> None:
-    rows = [HostChange(group.hosts, change) for group in fleet.groups if outlooks and (traffic := group.traffic(PLAN))
-            for change in traffic.changes]
-    fleet.taken_over = taken_over(outlooks, rows)
+def _add_to_group(fleet: Fleet, groups: dict[str, Group], host: str, modules: Sequence[ModuleResult],
+                  outlook: Mapping[str, Any]) -> None:
+    if outlook.get("failed"):
+        fleet.warnings.setdefault("the effects are those of each module alone, and floating IPs and pools are not "
+                                  f"checked: {error_of(outlook)}", []).append(host)
+    joint = _joint_traffic(outlook.get("traffic"), modules)
+    key = f"{group_key(modules, _reviewed_changes)} {traffic_key(joint)} {fleet.losses.get(host)} {'after' in outlook}"
+    group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), joint)
+    group.hosts.append(host)
+    if all(module.review for module in modules):
+        fleet.reviews[host] = {module.name: stored_review(module.review, fleet.reviewed_changes) for module in modules}
+        group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
+
+
+def _add_summary(fleet: Fleet, outlooks: Mapping[str, Outlook], remarks: Remarks) -> None:
+    verdict = fleet.verdict
     for group in fleet.groups:
-        group.taken_over = fleet.taken_over
-    fleet.changes = summarize(fleet.groups, outlooks)
+        group.taken_over = verdict.taken_over
+    for harm in verdict.harms:
+        if harm.subject and not harm.connections:
+            for host in harm.hosts:
+                fleet.losses.setdefault(host, []).append(harm.key)
+    fleet.warnings.update(unused_warnings(verdict))
+    lines = summarize(fleet.groups, outlooks, verdict)
+    fleet.changes = with_rulings(with_remarks(lines, remarks, list(fleet.hashes)) if remarks else lines, verdict)
 
 
 def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:
@@ -134,19 +135,7 @@ def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None
             fleet.not_compared.setdefault(host, []).append(f"{module.name}: {reason}")
         for warning in (*reasons, *module.warnings):
             fleet.warnings.setdefault(f"{module.name}: {warning}", []).append(host)
-    if any(LOSSES in module.refused_effects for module in modules):
-        fleet.refusing.add(host)
     fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
-
-
-def _add_losses(fleet: Fleet, host: str, joint: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> list[str]:
-    """Record and return the losses of a host. ``joint``: the field ``traffic`` of all its modules, if there is one."""
-    traffic = total_traffic(joint, [module.traffic for module in modules])
-    if traffic.unfinished:
-        fleet.unfinished[host] = traffic.unfinished
-    if keys := loss_keys(traffic):
-        fleet.losses[host] = keys
-    return keys
 
 
 def _joint_traffic(traffic: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> Mapping[str, Any] | None:

@@ -19,6 +19,7 @@ from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
 from .fleet import Fleet
 from .preview import PreviewReport
+from .refusal import advice, verdict_data
 
 _HEADER = ("nodes", "module", "changes")
 #: Maximum width of the first two columns.
@@ -46,8 +47,8 @@ def format_table(fleet: Fleet, details: bool = False) -> list[str]:
 
 
 def format_lines(fleet: Fleet) -> dict[str, bool]:
-    """Return the lines of the summary for the terminal, and whether each is about a loss."""
-    return {printable(line.plain_text): line.is_loss for line in fleet.changes}
+    """Return the lines of the summary for the terminal, and whether each is red."""
+    return {printable(line.plain_text): line.is_loss and not line.is_accepted for line in fleet.changes}
 
 
 def format_preview(preview: PreviewReport | None) -> list[str]:
@@ -95,7 +96,7 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
     for text, hosts in first_warnings(fleet).items():
         lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
     for line in fleet.changes:
-        lines.append(f"- {'**Loss:** ' if line.is_loss else ''}{as_text(line.sentence)}")
+        lines.append(f"- **{line.label}:** {as_text(line.sentence)}" if line.label else f"- {as_text(line.sentence)}")
     for title, texts in preview.sections().items() if preview else ():
         lines += section(title, bullets(texts))
     lines += ["", "## Details", ""] if fleet.changes or preview else []
@@ -114,14 +115,14 @@ def plan_data(fleet: Fleet) -> dict[str, Any]:
     warnings = {**first_warnings(fleet), **{line.sentence: line.hosts for line in fleet.changes if line.warning},
                 **fleet.warnings}
     return {"changes": change_data(fleet), "hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed,
-            "groups": group_data(fleet),
+            "groups": group_data(fleet), "verdict": verdict_data(fleet.verdict),
             "warnings": [{"text": text, "hosts": hosts} for text, hosts in warnings.items()]}
 
 
 def change_data(fleet: Fleet) -> list[dict[str, Any]]:
     """Return the lines of the summary as data."""
-    return [{"text": line.text, "hosts": list(line.hosts), "loss": line.is_loss, "warning": line.warning}
-            for line in fleet.changes]
+    return [{"text": line.text, "hosts": list(line.hosts), "loss": line.is_loss, "warning": line.warning,
+             "subjects": list(line.subjects), "accepted": line.is_accepted} for line in fleet.changes]
 
 
 def group_data(fleet: Fleet) -> list[dict[str, Any]]:
@@ -140,6 +141,8 @@ def _heading(fleet: Fleet, preview: PreviewReport | None) -> list[str]:
         lines += [f"> **Refused:** {as_text(text)}.", ""]
     if len(refused) > _MAX_LINES:
         lines += [f"> **Refused:** {len(refused) - _MAX_LINES} more, which plan.json lists.", ""]
+    if sentences := advice(fleet.verdict):
+        lines += [*code_block("text", sentences), ""]
     return lines
 
 

@@ -25,6 +25,16 @@ class SummaryLine(NamedTuple):
     files: Sequence[str] = ()
     #: Whether it only says that the changed rules of these hosts affect no connection.
     is_all_clear: bool = False
+    #: The subjects of the verdict that it is about.
+    subjects: Sequence[str] = ()
+    is_accepted: bool = False
+
+    @property
+    def label(self) -> str:
+        """What stands before the sentence; usually empty."""
+        if self.is_loss:
+            return "Loss (accepted)" if self.is_accepted else "Loss"
+        return "Accepted" if self.is_accepted else ""
 
     @property
     def sentence(self) -> str:
@@ -34,7 +44,7 @@ class SummaryLine(NamedTuple):
     @property
     def plain_text(self) -> str:
         """The sentence for formats without colour or emphasis."""
-        return f"LOSS: {self.sentence}" if self.is_loss else self.sentence
+        return f"{self.label.replace('Loss', 'LOSS')}: {self.sentence}" if self.label else self.sentence
 
 
 class HostChange(NamedTuple):

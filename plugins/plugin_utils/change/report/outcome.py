@@ -19,7 +19,9 @@ from ...common.report.junit import FAILURE, SKIPPED, Case, error_cases
 from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
 from ...common.report.values import first_of
+from ..verdict import Risk
 from .fleet import Fleet
+from .refusal import harm_texts, refusal_texts, with_advice
 
 
 def plan_fails_on(fail_on: Collection[str]) -> set[str]:
@@ -30,26 +32,36 @@ def plan_fails_on(fail_on: Collection[str]) -> set[str]:
 def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
     """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`."""
     parts = [f"{compact_hosts(fleet.failed)}: no plan, the table shows the reason"] if fleet.failed else []
-    if refused := fleet.refused:
-        parts.append(f"Losses are refused: {first_of((line.text for line in refused), '. ')}")
+    if _refusing_hosts(fleet):
+        parts.append(f"Losses are refused: {first_of(refusal_texts(fleet.verdict, fleet.changes), '. ')}")
     if CHANGES in fail_on and fleet.changed_hosts:
         parts.append(f"Changes on: {compact_hosts(fleet.changed_hosts)}")
     if NOT_COMPARED in fail_on and fleet.not_compared:
         parts.append(f"Not compared: {compact_hosts(fleet.not_compared)}")
-    return ". ".join(parts)
+    return with_advice(". ".join(parts), fleet.verdict)
+
+
+def _refusing_hosts(fleet: Fleet) -> set[str]:
+    """Return the hosts with a refused loss, or with something refused that may hide one."""
+    return {host for harm in fleet.verdict.refused if LOSSES in harm.refused_by for host in harm.hosts}
 
 
 def plan_cases(fleet: Fleet, fail_on: Collection[str]) -> Iterator[Case]:
     """Yield the cases of a plan. A change is what a plan is for, so it passes unless ``fail_on`` has it."""
-    refused = {host for line in fleet.refused for host in line.hosts if host in fleet.refusing}
+    refused = _refusing_hosts(fleet)
     lines = [(line.plain_text, set(line.hosts)) for line in fleet.changes if line.is_loss]
+    gaps: dict[str, list[str]] = {}
+    for harm in fleet.verdict.refused:
+        if harm.risk == Risk.UNKNOWN:
+            for host in harm.hosts:
+                gaps.setdefault(host, []).extend(harm_texts([harm]))
     for group in fleet.groups:
         details = _details(group)
         for host in group.hosts:
             reasons = fleet.not_compared.get(host, [])
             texts = [*(text for text, hosts in lines if host in hosts), *details]
             if host in refused:
-                yield Case(host, FAILURE, LOSSES, [*texts, *reasons])
+                yield Case(host, FAILURE, LOSSES, [*texts, *gaps.get(host, ()), *reasons])
             else:
                 yield _accepted_case(host, group.changed, texts, reasons, fail_on)
     yield from error_cases(fleet.failed)

@@ -5,24 +5,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ....module_utils.finding import OK
-from ....module_utils.trace.compare.effects import Effect
-from ....module_utils.trace.compare.traffic import unfinished_of
-from ...common.report.groups import read_result, read_results
+from ...common.report.groups import read_results
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, Case
-from ...common.report.results import OUTLOOK, REFUSED_EFFECTS
-from ...common.report.traffic import read_traffic
 from ...common.report.values import first_of
 from ..preview.stored import REMARKS, key_in, read_facts
-from ..proposal.remarks import Remark, RemarkLevel, read_remark
+from ..proposal.remarks import Remark, Remarks, read_remark
+from ..verdict import Harm, Risk
 from .fleet import Fleet
 from .lines import SummaryLine
-from .remark_lines import remark_text, with_remarks
+from .refusal import harm_texts, refused_lines
+from .remark_lines import remark_text
 
 _REFUSED = "refused"
 _NOTHING_EVALUATED = "nothing was evaluated"
@@ -42,29 +40,20 @@ class Refusal(NamedTuple):
 class PreviewReport:
     """The manifests of a preview, and what they do that is refused."""
 
-    def __init__(self, folder: str, results: Path, fleet: Fleet) -> None:
-        """Add the remarks to the summary of ``fleet``.
-
-        ``folder``: see ``preview/stored.py``. Raises ``ReportError``.
-        """
-        self._facts = read_facts(folder)
-        of_hosts = {host: read_results(results / host) for host in fleet.hashes}
-        self._remarks = {**dict.fromkeys(self._facts.remarks), **_remarks_of(of_hosts)}
-        fleet.changes = with_remarks(fleet.changes, self._remarks, list(fleet.hashes))
+    def __init__(self, folder: str, remarks: Remarks, fleet: Fleet) -> None:
+        """``folder``: see ``preview/stored.py``. ``remarks``: those with which ``fleet`` was read."""
+        self._facts, self._remarks, self._is_refused = read_facts(folder), remarks, bool(fleet.verdict.refused)
         if self.caveat:
             fleet.changes.insert(0, SummaryLine(f"{self.caveat}: the manifests have only kinds whose effect on the "
                                                 "rules is not computed", list(fleet.hashes)))
         self._hosts: dict[Refusal, list[str]] = {}
-        for line in fleet.refused:
-            if line.is_loss:
-                services = line.services or ([] if line.files else [""])
-                files = [*line.files, *(file for service in services for file in self._files(service))]
-                self._hosts[Refusal(line.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(line.hosts)
-        for host, of_host in of_hosts.items():
-            for refusal in dict.fromkeys(self._refusals(of_host, read_result(results / host / f"{OUTLOOK}.json"))):
-                self._hosts.setdefault(refusal, []).append(host)
-        self._refuse_unknown([host for host, of_host in of_hosts.items()
-                              if any(Effect.UNKNOWN in result[REFUSED_EFFECTS] for result in of_host.values())])
+        for line in refused_lines(fleet.verdict, fleet.changes):
+            services = line.services or ([] if line.files else [""])
+            files = [*line.files, *(file for service in services for file in self._files(service))]
+            self._hosts[Refusal(line.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(line.hosts)
+        for harm in fleet.verdict.refused:
+            if harm.risk != Risk.LOSS:
+                self._hosts[self._refusal(harm)] = list(harm.hosts)
 
     @property
     def caveat(self) -> str:
@@ -80,7 +69,7 @@ class PreviewReport:
     def failure(self) -> str:
         """Why the preview fails; empty if it does not."""
         files = dict.fromkeys(file for refusal in self._hosts for file in refusal.files)
-        return f"Refused effects of {first_of(files)}" if self._hosts else ""
+        return f"Refused effects of {first_of(files)}" if self._is_refused else ""
 
     def sections(self) -> dict[str, list[str]]:
         """Return the lines about the manifests by title. Titles without lines are left out."""
@@ -126,34 +115,11 @@ class PreviewReport:
         where = "" if refusal.names_hosts else f" on {compact_hosts(self._hosts[refusal])}"
         return f"{first_of(refusal.files)}: {refusal.text}{where}"
 
-    def _refuse_unknown(self, refusing: list[str]) -> None:
-        for remark, hosts in self._remarks.items():
-            if remark.level == RemarkLevel.UNKNOWN and (its_hosts := [host for host in refusing
-                                                                      if hosts is None or host in hosts]):
-                text = f"{remark_text(remark)}, with an unknown effect"
-                self._hosts[Refusal(text, (remark.file,), names_hosts=hosts is None)] = its_hosts
-
-    def _refusals(self, results: Mapping[str, Any], outlook: Mapping[str, Any] | None) -> Iterator[Refusal]:
-        fields = [(result.get("traffic"), result[REFUSED_EFFECTS]) for result in results.values()]
-        if joint := (outlook or {}).get("traffic"):
-            fields = [(joint, [effect for traffic, effects in fields if traffic for effect in effects])]
-        for traffic, effects in fields:
-            if traffic and effects:
-                yield from self._of_traffic(traffic, list(dict.fromkeys(effects)))
-        for name, result in results.items():
-            if result.get("not_compared") and result[REFUSED_EFFECTS]:
-                yield Refusal(f"the effects of {name} are unknown, because it was not compared", self._files(None))
-
-    def _of_traffic(self, field: Mapping[str, Any], effects: Sequence[str]) -> Iterator[Refusal]:
-        traffic = read_traffic(field)
-        for effect in effects:
-            changes = [change for change in traffic.changes if effect in change.effects]
-            for change in changes:
-                yield Refusal(f"{change.subject} has the effect {effect}", self._files(change.service))
-            if traffic.effects.get(effect, 0) > len(changes):
-                yield Refusal(f"more connections than a plan lists have the effect {effect}", self._files(None))
-        if unfinished_of(field):
-            yield Refusal(f"some effects are unknown ({unfinished_of(field)})", self._files(None))
+    def _refusal(self, harm: Harm) -> Refusal:
+        text = next(harm_texts([harm]))
+        if harm.remark:
+            return Refusal(text, (harm.remark.file,), names_hosts=self._remarks[harm.remark] is None)
+        return Refusal(text, self._files(harm.connections[0].service if harm.connections else None))
 
     def _files(self, service_port: str | None) -> tuple[str, ...]:
         """Return the files that change a Service; else those that change other objects. None stands for any change."""
@@ -166,13 +132,14 @@ class PreviewReport:
         return tuple(dict.fromkeys(manifest["file"] for manifest in changing or self._facts.manifests))
 
 
-def _remarks_of(results: Mapping[str, Mapping[str, Any]]) -> dict[Remark, list[str]]:
-    """Return the hosts by remark. ``results``: by host and module."""
-    hosts: dict[Remark, list[str]] = {}
-    for host, of_host in results.items():
-        for fields in (fields for result in of_host.values() for fields in result.get(REMARKS, ())):
-            hosts.setdefault(read_remark(fields), []).append(host)
-    return hosts
+def read_remarks(folder: str, results: Path, hosts: Iterable[str]) -> Remarks:
+    """Return the remarks about the cluster, and those about some hosts. Raises ``ReportError``."""
+    of_hosts: dict[Remark, list[str]] = {}
+    for host in hosts:
+        for result in read_results(results / host).values():
+            for fields in result.get(REMARKS, ()):
+                of_hosts.setdefault(read_remark(fields), []).append(host)
+    return {**dict.fromkeys(read_facts(folder).remarks), **of_hosts}
 
 
 def _action(manifest: Mapping[str, Any]) -> str:

@@ -6,15 +6,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
-from ..proposal.remarks import Remark, RemarkLevel
+from ..proposal.remarks import Remark, RemarkLevel, Remarks
 from .lines import SummaryLine
-
-#: The hosts that each remark is about. None stands for the whole cluster.
-Remarks = Mapping[Remark, Sequence[str] | None]
 
 
 def with_remarks(lines: Sequence[SummaryLine], remarks: Remarks, all_hosts: Sequence[str]) -> list[SummaryLine]:
@@ -32,7 +29,7 @@ def with_remarks(lines: Sequence[SummaryLine], remarks: Remarks, all_hosts: Sequ
                 joining[index].append(remark)
         else:
             own.append(SummaryLine(remark_text(remark, hosts), hosts or all_hosts, remark.level == RemarkLevel.LOSS,
-                                   remark.warning, remark.services, [remark.file]))
+                                   remark.warning, remark.services, [remark.file], subjects=remark.subjects))
     # The rules alone do not show that no connection changes.
     own += [_with_warnings(line, joining[index]) for index, line in enumerate(lines)
             if not (line.is_all_clear and remarks)]

@@ -12,17 +12,21 @@ from ...common.report.changes import format_options
 from ...common.report.groups import Group
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import PLAN, Traffic
+from ..evidence import Outlook
+from ..verdict import Verdict
 from .connection_lines import connection_lines
-from .entry_lines import Outlook, entry_lines
+from .entry_lines import entry_lines
 from .lines import HostChange, SummaryLine
 
 
-def summarize(groups: Sequence[Group], outlooks: Mapping[str, Outlook]) -> list[SummaryLine]:
+def summarize(groups: Sequence[Group], outlooks: Mapping[str, Outlook], verdict: Verdict) -> list[SummaryLine]:
     """Return the lines, the losses first."""
     changed = [(group, group.traffic(PLAN)) for group in groups if group.changed]
-    rows = [HostChange(group.hosts, change) for group, traffic in changed if traffic for change in traffic.changes]
-    of_entries, unexplained = entry_lines(outlooks, rows)
-    lines = [*of_entries, *_by_text(_options(groups)), *connection_lines(unexplained), *_by_text(_gaps(changed))]
+    rows = [HostChange(group.hosts, change) for group, traffic in changed if traffic
+            for change in traffic.known_changes]
+    of_entries, unexplained = entry_lines(outlooks, verdict, rows)
+    lines = [*of_entries, *_by_text(_options(groups)), *connection_lines(unexplained, verdict),
+             *_by_text(_gaps(changed))]
     named = {host for line in lines for host in line.hosts}
     if silent := [host for group, _traffic in changed for host in group.hosts if host not in named]:
         lines.append(SummaryLine(f"no connection changes on {compact_hosts(silent)}", silent, is_all_clear=True))
@@ -52,7 +56,7 @@ def _gaps(changed: Iterable[tuple[Group, Traffic | None]]) -> Iterator[SummaryLi
             if any(module.diff for module in group.modules):
                 yield SummaryLine("the effects on connections are unknown", group.hosts)
             continue
-        listed = Counter(effect for change in traffic.changes for effect in change.effects)
+        listed = Counter(effect for change in traffic.known_changes for effect in change.effects)
         if unlisted := Counter(traffic.effects) - listed:
             labels = ", ".join(label for effect, label in PLAN.effects.items() if effect in unlisted)
             yield SummaryLine(f"more connections change than a plan lists ({labels})", group.hosts,

@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
+from ....module_utils.messages import printable
 from ....module_utils.stored.formats import PLAN
 from ...common.cluster.file import load_items
 from ...common.files import write_private
@@ -34,7 +35,8 @@ from .formats import (
 from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
 from .plan_file import write_plan
-from .preview import PreviewReport
+from .preview import PreviewReport, read_remarks
+from .refusal import advice
 
 
 def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapping[str, Any]) -> dict[str, Any]:
@@ -42,17 +44,18 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
 
     ``arguments``: its options. ``variables``: those of each host.
     """
-    fleet = read_fleet(results_folder(arguments["results_dir"] or ""), arguments["hosts"], arguments["errors"])
-    preview = None
-    if folder := arguments["snapshot"].get("preview"):
-        preview = PreviewReport(folder, results_folder(arguments["results_dir"] or ""), fleet)
-    elif arguments["snapshot"].get("calico"):
+    results, folder = results_folder(arguments["results_dir"] or ""), arguments["snapshot"].get("preview")
+    remarks = read_remarks(folder, results, arguments["hosts"]) if folder else {}
+    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks)
+    preview = PreviewReport(folder, remarks, fleet) if folder else None
+    if not preview and arguments["snapshot"].get("calico"):
         _warn_about_calico(fleet, variables)
     fail_on = plan_fails_on(arguments["fail_on"])
     paths = _write_plan(fleet, dest, arguments["snapshot"], fail_on, arguments["window"], preview) if dest else {}
     table, summary = format_table(fleet, arguments["details"]), format_summary(fleet, preview)
     changes = format_lines(fleet)
-    lines = [*changes, *([""] if changes else []), *table, *format_preview(preview), "", summary, *page_line(paths)]
+    lines = [*changes, *([""] if changes else []), *table, *format_preview(preview), "", summary,
+             *map(printable, advice(fleet.verdict)), *page_line(paths)]
     failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on))
     print_report(lines, red=[line for line, is_loss in changes.items() if is_loss])
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,

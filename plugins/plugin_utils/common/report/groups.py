@@ -22,7 +22,7 @@ from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
 from ....module_utils.reconcile.result import SUMMARY, RunResult
 from ....module_utils.trace.compare.traffic import subject_of
-from .results import NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
+from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .traffic import Traffic, View, add_traffic, read_traffic
 
 
@@ -64,6 +64,8 @@ class ModuleResult:
     is_node: bool = True
     #: The effects that the report refuses on this host.
     refused_effects: Sequence[str] = ()
+    #: The subjects and patterns that it accepts.
+    accepted: Sequence[str] = ()
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -100,7 +102,8 @@ class Group:
 
     def _read(self, field_of_result: Mapping[str, Any]) -> Traffic:
         traffic = read_traffic(field_of_result)
-        return replace(traffic, changes=[change.after_move_of(self.taken_over) for change in traffic.changes])
+        return replace(traffic, changes=[change.after_move_of(self.taken_over) for change in traffic.changes],
+                       unlisted=[change.after_move_of(self.taken_over) for change in traffic.unlisted])
 
 
 def read_groups(results: Path, hosts: Iterable[str]) -> list[Group]:
@@ -128,7 +131,7 @@ def read_host(folder: Path, now: datetime | None = None) -> list[ModuleResult]:
     if audit is not None:
         results = audit.get("modules") or {MODULE_ORDER[0]: audit}
     try:
-        return [_module_result(name, found, now or datetime.now(timezone.utc))
+        return [module_result(name, found, now or datetime.now(timezone.utc))
                 for name in MODULE_ORDER if (found := results.get(name)) is not None]
     except (KeyError, TypeError, ValueError) as error:
         raise ReportError(f"{folder}: a result is damaged: {error!r}") from error
@@ -167,7 +170,8 @@ def _without_findings(result: Mapping[str, Any]) -> RunResult:
                      not_compared=result.get("not_compared") or "", warnings=result.get("warnings") or ())
 
 
-def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
+def module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
+    """Convert the result of a module."""
     layout = (result.get("detected") or {}).get("layout") or {}
     diff = [DiffEntry.from_json(*pair) for pair in zip_longest(result.get("diff") or (), result.get(DIFF_INDEX) or ())]
     return ModuleResult(
@@ -179,7 +183,7 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         traffic=result.get("traffic"), review=result.get("review") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
-        refused_effects=result.get(REFUSED_EFFECTS) or ())
+        refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED) or ())
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

@@ -26,6 +26,8 @@ UNREACHABLE = "unreachable"
 OUTLOOK = "outlook"
 #: The key of a recorded result that has the effects which the report refuses on that host.
 REFUSED_EFFECTS = "refused_effects"
+#: The key that has the subjects which it accepts there.
+ACCEPTED = "accepted_subjects"
 #: The value of ``fail_on`` that concerns plans.
 CHANGES = "changes"
 

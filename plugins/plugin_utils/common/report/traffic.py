@@ -80,6 +80,15 @@ class Change(NamedTuple):
     failing_clients: tuple[str, ...] = ()
     #: The hosts in new pools that pods no longer reach.
     covered_hosts: str = ""
+    #: The floating IP that the connections go to.
+    floating_ip: str = ""
+    #: Whether only processes on the node open them.
+    is_only_from_node: bool = False
+
+    @property
+    def causes(self) -> tuple[str, ...]:
+        """The subjects that the summary lists the change under, and by which users accept it."""
+        return self.entries or (self.service.partition(":")[0] or self.floating_ip or self.subject,)
 
     def after_move_of(self, floating_ips: Collection[str]) -> Change:
         """Return the change as the fleet sees it: a node loses nothing with floating IPs that another takes over."""
@@ -97,8 +106,15 @@ class Traffic:
     changes: Sequence[Change]
     #: Says that there may be more changes, and why; empty if all connections were compared.
     unfinished: str = ""
-    #: The number of losses that ``changes`` has no room for.
+    #: The number of losses of which nothing else is known, as in the result of an older release.
     unlisted_losses: int = 0
+    #: The losses, the unknown effects and the changes for floating IPs that ``changes`` has no room for.
+    unlisted: Sequence[Change] = ()
+
+    @property
+    def known_changes(self) -> list[Change]:
+        """All changes that a verdict needs."""
+        return [*self.changes, *self.unlisted]
 
 
 class View(NamedTuple):
@@ -150,10 +166,10 @@ AUDIT = View(
 
 def read_traffic(field: Mapping[str, Any]) -> Traffic:
     """Convert the field ``traffic`` of a module's result."""
-    changes = list(map(_read_change, field.get("changes") or ()))
-    unlisted = max(0, int(field.get("losses") or 0) - sum(change.is_loss for change in changes))
+    changes, unlisted = (list(map(_read_change, field.get(key) or ())) for key in ("changes", "unlisted"))
+    missing = max(0, int(field.get("losses") or 0) - sum(change.is_loss for change in (*changes, *unlisted)))
     return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes, unfinished_of(field),
-                   unlisted)
+                   missing, unlisted)
 
 
 def _read_change(change: Mapping[str, Any]) -> Change:
@@ -162,14 +178,14 @@ def _read_change(change: Mapping[str, Any]) -> Change:
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
     texts: dict[str, Any] = {key: str(change.get(key, ""))
-                             for key in ("family", "frontend", "failure", "covered_hosts")}
+                             for key in ("family", "frontend", "failure", "covered_hosts", "floating_ip")}
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
                   is_loss=bool(change.get("loss", not _OLD_LOSSES.isdisjoint(effects))),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
                   foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
                   failing_clients=tuple(change.get("failing_clients", ())),
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
-                  **texts)
+                  is_only_from_node=bool(change.get("only_from_node")), **texts)
 
 
 def _read_outcome(entry: Mapping[str, Any]) -> Outcome:
@@ -188,7 +204,8 @@ def add_traffic(parts: Sequence[Traffic], view: View) -> Traffic:
     changes = sorted((change for part in parts for change in part.changes), key=view.harm)
     return Traffic(sum(part.count for part in parts), effects, changes,
                    "; ".join(dict.fromkeys(part.unfinished for part in parts if part.unfinished)),
-                   sum(part.unlisted_losses for part in parts))
+                   sum(part.unlisted_losses for part in parts),
+                   [change for part in parts for change in part.unlisted])
 
 
 def describe_effects(traffic: Traffic, view: View) -> str:

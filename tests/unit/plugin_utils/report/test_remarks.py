@@ -9,6 +9,8 @@ import json
 from xml.etree import ElementTree
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.evidence import HostEvidence
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import FACTS_FILE, PreviewFacts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.objects import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.remarks import Remark, RemarkLevel
@@ -16,7 +18,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.lines import SummaryLine
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.preview import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_lines import with_remarks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
 from support.builders import endpoint_slice, service
 from support.previews import previewed, sentences
 from support.proposals import BASE, manifest
@@ -56,8 +60,11 @@ def test_a_shared_line_with_a_remark_fails_the_files_of_all_its_services(tmp_pat
                 "services": [f"n/{name}"]} for name in "abc"]
     remark = Remark(RemarkLevel.LOSS, "changed", "with Helm", ObjectKey("Service", "n", "a"), "a.yml", ("n/a",))
     (tmp_path / FACTS_FILE).write_text(json.dumps(PreviewFacts(changes, {}, [], [], [], False, {}, [remark], [])))
-    fleet = Fleet(refusing={"node1"}, changes=[SummaryLine("n/a, n/b: gone", ["node1"], True, services=["n/a", "n/b"])])
-    assert PreviewReport(str(tmp_path), tmp_path, fleet).failure == "Refused effects of a.yml, b.yml"
+    names, remarks = ["n/a", "n/b"], {remark: None}
+    lines = [SummaryLine("n/a, n/b: gone", ["node1"], True, services=names, subjects=names)]
+    fleet = Fleet(verdict=judge({"node1": HostEvidence(Gate(["losses"]), Traffic(0, {}, []))}, remarks=remarks),
+                  changes=with_remarks(lines, remarks, ["node1"]))
+    assert PreviewReport(str(tmp_path), remarks, fleet).failure == "Refused effects of a.yml, b.yml"
 
 
 def test_harmless_objects_are_counted(tmp_path):

@@ -1,0 +1,218 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides once for all hosts whether a change has a loss, has none, or may have one, and what is refused.
+
+Plans, previews, ``apply``, the roles and JUnit only read the result. It uses no text of a report.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache, cached_property
+from typing import NamedTuple
+
+from ...module_utils.text_enum import TextEnum
+from ...module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
+from ..common.report.traffic import Change
+from .evidence import HostEvidence
+from .floating_ips import FleetFloatingIP, fleet_floating_ips
+from .gate import AcceptedNames, accept_option
+from .proposal.remarks import Remark, RemarkLevel, Remarks
+
+
+class Risk(TextEnum):
+    """What a change does to connections that could work before."""
+
+    LOSS = "loss"
+    UNKNOWN = "unknown"
+    NO_LOSS = "no loss"
+
+
+class Ruling(TextEnum):
+    """What the gate of a host does with a harm."""
+
+    REFUSED = "refused"
+    ACCEPTED = "accepted"
+    #: The variables do not refuse its kind.
+    REPORTED = "reported"
+
+
+class Harm(NamedTuple):
+    """A loss, something that may hide one, or another effect that a preview refuses."""
+
+    risk: Risk
+    #: The Service, floating IP, pool, range or object, as users accept it. A harm without one cannot be accepted.
+    subject: str
+    #: The values of ``refuse`` that refuse it.
+    refused_by: tuple[str, ...] = (LOSSES,)
+    #: Says what ``connections`` do not show.
+    reason: str = ""
+    #: In a preview: the remark that states it.
+    remark: Remark | None = None
+    connections: tuple[Change, ...] = ()
+    hosts: tuple[str, ...] = ()
+    ruling: Ruling = Ruling.REPORTED
+    #: False if a pinned plan did not show it.
+    is_shown: bool = True
+
+    @property
+    def names(self) -> set[str]:
+        """The subject, and what else the summary calls it."""
+        if not self.subject:
+            return set()
+        if self.remark:
+            return {self.subject, self.remark.key.title, self.remark.key.path}
+        if "/" in self.subject and any(change.service.startswith(f"{self.subject}:") for change in self.connections):
+            return {self.subject, f"Service/{self.subject}"}
+        return {self.subject}
+
+    @property
+    def key(self) -> str:
+        """What a plan stores of a harm without connections."""
+        return f"{self.subject}: {self.reason}"
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """The harms of a change on all hosts."""
+
+    harms: Sequence[Harm] = ()
+    floating_ips: Sequence[FleetFloatingIP] = ()
+    #: The floating IPs that leave a host without a loss, because another one delivers their connections.
+    taken_over: frozenset[str] = frozenset()
+    #: The accepted entries that cover nothing on any host, each with the hosts that have it.
+    unused: Mapping[str, list[str]] = field(default_factory=dict)
+    has_failed_hosts: bool = False
+
+    @property
+    def risk(self) -> Risk:
+        """The answer for the whole change, whatever is accepted."""
+        risks = {harm.risk for harm in self.harms}
+        if Risk.LOSS in risks:
+            return Risk.LOSS
+        return Risk.UNKNOWN if Risk.UNKNOWN in risks or self.has_failed_hosts else Risk.NO_LOSS
+
+    @property
+    def refused(self) -> list[Harm]:
+        """The harms that stop a run."""
+        return [harm for harm in self.harms if harm.ruling == Ruling.REFUSED]
+
+    @property
+    def accept_option(self) -> str:
+        """The arguments that accept what is refused and can be accepted; empty if there is no such harm."""
+        subjects = [harm.subject for harm in self.refused if harm.subject and harm.is_shown]
+        # An extra variable replaces the entries that are accepted now.
+        kept = [harm.subject for harm in self.harms if harm.ruling == Ruling.ACCEPTED]
+        return accept_option([*subjects, *kept]) if subjects else ""
+
+    def harms_of(self, subjects: Iterable[str], hosts: Collection[str]) -> list[Harm]:
+        """Return the harms of some subjects that concern some of the hosts."""
+        return [harm for subject in subjects for harm in self._by_subject.get(subject, ())
+                if not set(harm.hosts).isdisjoint(hosts)]
+
+    @cached_property
+    def _by_subject(self) -> dict[str, list[Harm]]:
+        by_subject = defaultdict(list)
+        for harm in self.harms:
+            by_subject[harm.subject].append(harm)
+        return by_subject
+
+
+def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remarks: Remarks | None = None,
+          taken_over: Collection[str] = ()) -> Verdict:
+    """Return the verdict. ``failed``: the hosts without evidence. ``remarks``: those of a preview.
+
+    ``taken_over``: that of an earlier verdict about all hosts, if these are only some of them.
+    """
+    floating_ips = fleet_floating_ips(hosts, failed)
+    moved = frozenset([*taken_over, *(floating.address for floating in floating_ips if floating.is_taken_over)])
+    harms = [*(harm._replace(hosts=(host,)) for host, evidence in hosts.items() for harm in _of_host(evidence, moved)),
+             *(harm for floating in floating_ips for harm in _of_floating_ip(floating)),
+             *(harm for remark, its_hosts in (remarks or {}).items()
+               for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
+    ruled, used = _ruled(harms, hosts)
+    unused = defaultdict(list)
+    for host, evidence in hosts.items():
+        for entry in evidence.gate.accepted:
+            if entry not in used:
+                unused[entry].append(host)
+    return Verdict(ruled, floating_ips, moved, unused, bool(failed))
+
+
+def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
+    lost = defaultdict(list)
+    for change in evidence.traffic.known_changes:
+        if change.after_move_of(moved).is_loss:
+            for subject in change.causes:
+                lost[subject].append(change)
+    yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
+    # A gap can hide any effect of any subject.
+    yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
+    for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
+        yield from _of_effect(evidence, effect)
+
+
+def _of_effect(evidence: HostEvidence, effect: str) -> Iterator[Harm]:
+    changes = [change for change in evidence.traffic.known_changes if effect in change.effects]
+    risk = Risk.UNKNOWN if effect == Effect.UNKNOWN else Risk.NO_LOSS
+    for change in changes:
+        for subject in change.causes if risk == Risk.UNKNOWN else [""]:
+            yield Harm(risk, subject, (effect,), f"{change.subject} has the effect {effect}", connections=(change,))
+    if evidence.traffic.effects.get(effect, 0) > len(changes):
+        yield Harm(risk, "", (effect,), f"more connections than a plan lists have the effect {effect}")
+
+
+def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
+    """Yield what the rules of each host alone need not show."""
+    if floating.left and floating.after and (obstacle := floating.obstacle):
+        yield Harm(Risk.LOSS if obstacle.is_certain else Risk.UNKNOWN, floating.address, reason=obstacle.text,
+                   hosts=(*floating.left, *floating.joined, *floating.with_other_pod))
+    for host in floating.losing_pod:
+        yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,))
+
+
+def _of_remark(remark: Remark, hosts: tuple[str, ...]) -> Iterator[Harm]:
+    if remark.level == RemarkLevel.WARNING:
+        return
+    for subject in remark.subjects:
+        if remark.level == RemarkLevel.LOSS:
+            yield Harm(Risk.LOSS, subject, remark=remark, hosts=hosts)
+        else:
+            # With more input, this could be a loss.
+            refused_by = (Effect.UNKNOWN.value, LOSSES) if remark.lacks_input else (Effect.UNKNOWN.value,)
+            yield Harm(Risk.UNKNOWN, subject, refused_by, remark=remark, hosts=hosts)
+
+
+def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[list[Harm], set[str]]:
+    """Return the harms with their rulings, each once for all hosts on which it is alike, and the entries in use."""
+    names_of = cache(AcceptedNames)
+    accepted = {host: names_of(tuple(evidence.gate.accepted)) for host, evidence in hosts.items()}
+    alike: dict[Harm, tuple[dict[str, None], dict[Change, None]]] = defaultdict(lambda: ({}, {}))
+    used: set[str] = set()
+    for harm in harms:
+        for host in harm.hosts:
+            evidence = hosts[host]
+            entries = accepted[host].covering(harm.names) if evidence.gate.accepted else set()
+            used |= entries
+            is_shown = _is_shown(harm, evidence)
+            ruling = Ruling.REPORTED
+            if entries and is_shown:
+                ruling = Ruling.ACCEPTED
+            elif any(effect in evidence.gate.refused for effect in harm.refused_by):
+                ruling = Ruling.REFUSED
+            its_hosts, connections = alike[harm._replace(hosts=(), connections=(), ruling=ruling, is_shown=is_shown)]
+            its_hosts[host] = None
+            connections.update(dict.fromkeys(harm.connections))
+    return [harm._replace(hosts=tuple(its_hosts), connections=tuple(connections))
+            for harm, (its_hosts, connections) in alike.items()], used
+
+
+def _is_shown(harm: Harm, evidence: HostEvidence) -> bool:
+    if evidence.shown is None or not harm.subject:
+        return True
+    if harm.connections:
+        return all(evidence.shown.has(change) for change in harm.connections)
+    return harm.key in evidence.shown.keys
