@@ -239,8 +239,8 @@
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: All nodes are in one batch
   scenario: fleet
-  file: playbooks/vars/hosts.yml
-  old: "query('nodenet_variable', 'nodenet_serial', hosts=fleet_hosts)[0]"
+  file: playbooks/apply.yml
+  old: "query('nodenet_variable', 'nodenet_serial')[0]"
   new: "'100%'"
 - what: Nodes with the same changes do not share a line
   scenario: fleet

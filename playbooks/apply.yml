@@ -12,9 +12,14 @@
   strategy: linear
   gather_facts: false
   any_errors_fatal: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
+  # Ansible would parse vars_files again for each host and task.
+  vars: &variables
+    fleet_playbook: apply
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
+    fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -24,8 +29,6 @@
 
     - name: Read the cluster, and compare it with the plan
       nodenet_start:
-        source_variable: fleet_source
-        dest: "{{ fleet_dir }}/snapshots"
       run_once: true
       register: fleet_snapshot
 
@@ -38,9 +41,7 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
+  vars: *variables
   tasks:
     - name: Compare all nodes with the plan
       when: fleet_snapshot.compares_nodes
@@ -49,6 +50,8 @@
           nodenet_compare_nodes:
             cluster: "{{ fleet_snapshot.path | default('') }}"
             judges_losses: "{{ fleet_snapshot.judges_losses }}"
+          # With run_once, Ansible skips the task once, and not for each host.
+          run_once: "{{ not fleet_snapshot.compares_nodes }}"
           # The next task stops the run.
           ignore_errors: true  # noqa: ignore-errors
 
@@ -64,19 +67,19 @@
   gather_facts: false
   become: true
   max_fail_percentage: 0
-  serial: "{{ fleet_serial }}"
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
-    - vars/window.yml
+  serial: "{{ query('nodenet_variable', 'nodenet_serial')[0] }}"
   vars:
+    <<: *variables
+    fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
+    fleet_prepares: "{{ node_prerequisites | default(true) | bool and node_state | default('present') == 'present' }}"
+    fleet_run_id: "{{ fleet_snapshot.run_id }}"
+    fleet_is_armed: "{{ fleet_written.armed | default('') == fleet_run_id }}"
+    fleet_is_confirmed: "{{ fleet_confirmation.guard.run_id | default('') == fleet_run_id }}"
     # A lost connection fails the task, so that the node is rolled back.
     fleet_applying: true
   tasks:
     - name: Start the batch
       nodenet_start:
-        source_variable: fleet_source
-        dest: "{{ fleet_dir }}/snapshots"
         run: "{{ fleet_snapshot }}"
       run_once: true
       any_errors_fatal: true

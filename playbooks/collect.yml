@@ -13,16 +13,14 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
   vars:
-    fleet_ignore_plan: true
-    fleet_reads_only: true
+    fleet_playbook: collect
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
+    fleet_dest: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
     fleet_pod_access: true
-    fleet_record_changes: "{{ query('nodenet_variable', 'nodenet_recheck_delay')[0] | int > 0 }}"
-    fleet_audit: true
-    fleet_dest: "{{ fleet_dir }}"
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
@@ -33,7 +31,7 @@
           metal.nodenet.node_audit:
             snapshot: "{{ fleet_snapshot }}"
             collect: true
-            tolerance: "{{ nodenet_recheck_delay | default(omit) }}"
+            tolerance: "{{ query('nodenet_variable', 'nodenet_recheck_delay')[0] }}"
       rescue:
         - name: Save the error
           ansible.builtin.import_tasks: tasks/save_error.yml
@@ -46,7 +44,7 @@
         snapshot: "{{ fleet_snapshot }}"
         cluster: "{{ fleet_source or {'file': fleet_snapshot.of_node_cluster | default([])} }}"
         hosts: "{{ ansible_play_hosts_all }}"
-        dest: "{{ nodenet_archive | default(fleet_dir ~ '/collected.tar.gz') | expanduser | realpath }}"
+        dest: "{{ query('nodenet_variable', 'nodenet_archive')[0] }}"
       run_once: true
       register: fleet_archive
       changed_when: false

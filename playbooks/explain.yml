@@ -14,12 +14,13 @@
   gather_facts: false
   any_errors_fatal: true
   run_once: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
   vars:
-    fleet_ignore_plan: true
-    fleet_reads_only: true
+    fleet_playbook: explain
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
+    fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
     fleet_pod_access: true
   tasks:
     - name: Check the version of ansible-core
@@ -30,15 +31,15 @@
 
     - name: Look up the source and the destination
       metal.nodenet.explain_step:
-        source: "{{ source | default('') }}"
-        destination: "{{ destination | default('') }}"
-        service: "{{ service | default('') }}"
-        frontend: "{{ nodenet_frontend | default(omit) }}"
-        via: "{{ nodenet_via | default(omit) }}"
-        connect: "{{ nodenet_connect | default(omit) }}"
-        watch: "{{ nodenet_watch | default(omit) }}"
-        max_nodes: "{{ nodenet_max_nodes | default(omit) }}"
-        saves: "{{ nodenet_saves | expanduser | realpath if nodenet_saves | default('') else omit }}"
+        source: "{{ source | default('', true) }}"
+        destination: "{{ destination | default('', true) }}"
+        service: "{{ service | default('', true) }}"
+        frontend: "{{ query('nodenet_variable', 'nodenet_frontend')[0] }}"
+        via: "{{ query('nodenet_variable', 'nodenet_via')[0] }}"
+        connect: "{{ query('nodenet_variable', 'nodenet_connect')[0] }}"
+        watch: "{{ query('nodenet_variable', 'nodenet_watch')[0] }}"
+        max_nodes: "{{ query('nodenet_variable', 'nodenet_max_nodes')[0] }}"
+        saves: "{{ query('nodenet_variable', 'nodenet_saves', absolute=true)[0] or omit }}"
         cluster: "{{ fleet_source }}"
         dest: "{{ fleet_dir }}"
       register: fleet_question

@@ -13,10 +13,12 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
   vars:
-    fleet_api: "{{ nodenet_cluster_api | default(nodenet_inventory_cluster.api | default({})) or {} }}"
+    fleet_playbook: follow
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_api: >-
+      {{ query('nodenet_variable', 'nodenet_cluster_api')[0] if nodenet_cluster_api | default(none) is not none
+         else nodenet_inventory_cluster.api | default({}, true) }}
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -38,14 +40,14 @@
         fleet_context: >-
           {{ follow_context | default('' if follow_kubeconfig is defined else fleet_api.context
              | default(lookup('ansible.builtin.env', 'K8S_AUTH_CONTEXT'), true)) }}
-        fleet_follow_dir: "{{ follow_state_dir | default(node_state_dir | default('/var/lib/nodenet')) }}"
+        fleet_follow_dir: "{{ follow_state_dir | default(node_state_dir, true) | default('/var/lib/nodenet', true) }}"
         fleet_timeouts: "{{ follow_conntrack_timeouts | default({'tcp_established': 86400, 'tcp_close_wait': 3600}) }}"
         fleet_token: "{{ follow_token | default('') }}"
       no_log: true
 
     - name: Create the service account
       ansible.builtin.include_tasks: tasks/follow_account.yml
-      when: follow_state | default('present') == 'present' and not fleet_token
+      when: query('nodenet_variable', 'follow_state')[0] == 'present' and not fleet_token
 
     - name: Install or remove the service
       ansible.builtin.include_role:

@@ -10,8 +10,9 @@
   strategy: linear
   gather_facts: false
   any_errors_fatal: true
-  vars_files:
-    - vars/hosts.yml
+  vars: &variables
+    fleet_playbook: ipvs_cleanup
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -22,9 +23,8 @@
   gather_facts: false
   become: true
   any_errors_fatal: true
-  serial: "{{ fleet_serial }}"
-  vars_files:
-    - vars/hosts.yml
+  serial: "{{ query('nodenet_variable', 'nodenet_serial')[0] }}"
+  vars: *variables
   tasks:
     - name: Check the variables
       metal.nodenet.change_step:

@@ -11,10 +11,12 @@
   hosts: "{{ groups | metal.nodenet.node_hosts(nodenet_hosts | default(none), required=true) }}"
   strategy: linear
   gather_facts: false
-  vars_files:
-    - vars/fleet.yml
   vars:
-    fleet_files: "{{ [nodenet_reports | default([])] | flatten | map('expanduser') | map('realpath') | list }}"
+    fleet_playbook: merge_reports
+    fleet_files: "{{ query('nodenet_variable', 'nodenet_reports', absolute=true)[0] }}"
+    fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -32,8 +34,6 @@
       nodenet_summarise:
         merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files }}"
         hosts: "{{ ansible_play_hosts_all }}"
-        ignore: "{{ nodenet_ignore | default(omit) }}"
-        fail_on: "{{ nodenet_fail_on | default(omit) }}"
         dest: "{{ fleet_dir }}"
       vars:
         fleet_slices: "{{ query('ansible.builtin.varnames', '^nodenet_verify_[0-9a-f]{12}$') }}"

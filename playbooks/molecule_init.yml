@@ -12,6 +12,7 @@
   hosts: "{{ groups | metal.nodenet.node_hosts('localhost') }}"
   gather_facts: false
   vars:
+    fleet_playbook: molecule_init
     ansible_connection: local
     ansible_become: false
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
@@ -22,4 +23,3 @@
     - name: Add the files
       nodenet_init:
         dest: "{{ '.' | realpath }}"
-        ci: "{{ nodenet_ci | default('') }}"

@@ -12,14 +12,13 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
   vars:
-    fleet_dest: "{{ fleet_dir }}"
-    fleet_previews: true
-    fleet_ignore_plan: >-
-      {{ nodenet_proposed | default('') is truthy or nodenet_proposed_deletions | default('') is truthy }}
+    fleet_playbook: plan
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
+    fleet_dest: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml

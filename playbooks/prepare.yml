@@ -10,8 +10,9 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
+  vars:
+    fleet_playbook: prepare
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml

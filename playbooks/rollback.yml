@@ -13,10 +13,13 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
-    - vars/window.yml
+  vars:
+    fleet_playbook: rollback
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -29,7 +32,6 @@
 
     - name: Start the run
       nodenet_start:
-        rolls_back: true
       run_once: true
 
     - name: Read the runs of the node

@@ -16,19 +16,14 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
   vars:
-    fleet_ignore_plan: true
-    fleet_reads_only: true
+    fleet_playbook: verify
+    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
+    fleet_dest: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+    nodenet_results_dir: nodenet-results
+    nodenet_results_only: true
     fleet_pod_access: true
-    fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
-    fleet_record_changes: >-
-      {{ query('nodenet_variable', 'nodenet_recheck_delay')[0] | int > 0 and not fleet_of_saves }}
-    fleet_audit: true
-    fleet_publishes: true
-    fleet_dest: "{{ fleet_dir }}"
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
@@ -38,8 +33,8 @@
         - name: Compare the node with the cluster
           metal.nodenet.node_audit:
             snapshot: "{{ fleet_snapshot }}"
-            saves: "{{ nodenet_saves | default(omit, true) }}"
-            tolerance: "{{ nodenet_recheck_delay | default(omit) }}"
+            saves: "{{ query('nodenet_variable', 'nodenet_saves')[0] or omit }}"
+            tolerance: "{{ query('nodenet_variable', 'nodenet_recheck_delay')[0] }}"
       rescue:
         - name: Save the error
           ansible.builtin.import_tasks: tasks/save_error.yml
@@ -48,7 +43,6 @@
       nodenet_plan_connections:
         snapshot: "{{ fleet_snapshot }}"
         results_dir: "{{ nodenet_results_dir }}"
-        of_saves: "{{ fleet_of_saves | bool }}"
       run_once: true
       when: nodenet_connect is defined
       register: fleet_round

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_variable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.references import References, has_fact
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import UNREACHABLE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import is_public
 
@@ -62,6 +63,6 @@ class ActionModule(Step):
         variables = self.variables
         if variables.raw.get(READS_THROUGH_PODS):
             return variables.get(ACCESS) not in (POD, NO_ACCESS) and not variables.get("nodenet_saves")
-        if variables.raw.get("fleet_previews") and preview_variable(variables):
+        if variables.raw[PLAYBOOK] == "plan" and preview_variable(variables):
             return variables.get(ACCESS) != NO_ACCESS and not variables.get("nodenet_saves")
         return True

@@ -14,12 +14,14 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.job_variables import job_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import resolve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
 
 
 class ActionModule(ActionBase):
-    """Add the scenario to the directory ``dest``, and the files for the CI system ``ci``."""
+    """Add the scenario to the directory ``dest``, and the files for the CI system in ``nodenet_ci``."""
 
     _requires_connection = False
 
@@ -27,10 +29,11 @@ class ActionModule(ActionBase):
         """Write the missing files, and say what is left to the user."""
         super().run(tmp, task_vars)
         warn_about_unknown(task_vars or {})
+        variables = Variables.of_task(self, task_vars)
+        check_playbook_values(variables)
         try:
-            additions = find_additions(Path(self._task.args["dest"]), self._task.args["ci"],
-                                       job_variables(Variables.of_task(self, task_vars)),
-                                       Path(C.CONFIG_FILE) if C.CONFIG_FILE else None)
+            additions = find_additions(Path(self._task.args["dest"]), resolve(variables, "nodenet_ci"),
+                                       job_variables(variables), Path(C.CONFIG_FILE) if C.CONFIG_FILE else None)
             if not self._task.check_mode:
                 additions.write()
         except (ValueError, OSError) as error:

@@ -13,6 +13,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import audits_saves
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items, no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError, read_host
@@ -55,7 +56,7 @@ def _begin(files: SurveyFiles, variables: Variables, arguments: Mapping[str, Any
     counts = Counter(nodes.values())
     hosts = {node: host for host, node in nodes.items() if counts[node] == 1}
     survey, reason = None, "several hosts have the name of this Node"
-    if arguments["of_saves"]:
+    if audits_saves(variables):
         reason = "with nodenet_saves, no node is accessed, so nodenet_connect has no effect"
     elif not snapshot.get("path"):
         reason = "nodenet_connect needs one cluster for all hosts. Set nodenet_cluster_api or nodenet_cluster_file"

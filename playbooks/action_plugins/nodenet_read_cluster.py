@@ -9,8 +9,12 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import preview_variable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import HAS_SETTINGS, resolve_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import (
+    HAS_SETTINGS,
+    planned_input,
+    resolve_settings,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import audits_saves, wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -19,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.readi
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import note_pending
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK, resolve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unloaded_variables import check_unloaded
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
@@ -27,29 +32,24 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_valu
 class ActionModule(Step):
     """Remove the report of the last run, save a snapshot of the cluster, and start the pods of ``nodenet_access``."""
 
-    ARGUMENTS = {
-        # Options of plan_report.
-        "report": {"type": "dict", "required": True},
-        # The name, not the value: the old report must go even if the source is invalid.
-        "source_variable": {"type": "str", "required": True},
-        # Other options of cluster_snapshot.
-        "snapshot": {"type": "dict", "required": True},
-        "of_saves": {"type": "bool", "default": False},
-        # Whether the playbook supports nodenet_connect.
-        "can_connect": {"type": "bool", "default": False},
-        # Whether it is the playbook plan.
-        "is_plan": {"type": "bool", "default": False}}
-
-    def step(self, report: dict[str, Any], source_variable: str, snapshot: dict[str, Any],
-             of_saves: bool, can_connect: bool, is_plan: bool) -> dict[str, Any]:
+    def step(self) -> dict[str, Any]:
         """Return the snapshot; a result without a path if the hosts have their own input, and for a preview."""
+        playbook, dest = self.variables.raw[PLAYBOOK], self.variables.get("fleet_dest")
+        is_plan, is_audit = playbook == "plan", playbook in ("verify", "collect")
+        # The old report must go even if another variable is invalid.
+        report = {"hosts": self.variables.get("ansible_play_hosts_all"), "dest": dest, "audit": is_audit,
+                  "readiness": playbook == "nftables_readiness",
+                  "keep": list(filter(None, [planned_input(self.variables)]))}
         run_action(self, "plan_report", {**report, "begin": True}, self.variables.raw)
-        note_pending(report, self.variables, can_connect)
+        check_playbook_values(self.variables)
+        note_pending(report, self.variables, can_connect=playbook == "verify")
         is_preview = is_plan and bool(preview_variable(self.variables))
         has_pods = not is_preview and wants_pod(self.variables.get)
-        check_playbook_values(self.variables)
         check_unloaded(self.variables, self._loader)
-        source = self.variables.get(source_variable)
+        source, of_saves = self.variables.get("fleet_source"), audits_saves(self.variables)
+        rechecks = is_audit and not of_saves and resolve(self.variables, "nodenet_recheck_delay") > 0
+        snapshot = {"dest": f"{dest}/snapshots", "audit": not is_plan, "workloads": is_audit,
+                    "record_changes": rechecks}
         if is_preview:
             from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.input import read_input
 

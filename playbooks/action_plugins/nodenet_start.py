@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.readi
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.near_misses import OF_ROLLBACK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_checks import check_variables
 
@@ -33,39 +34,35 @@ _OF_RUN = ("run_id", "judges_losses", "compares_nodes")
 class ActionModule(Step):
     """Name the hosts of the batch. For apply, also read the cluster and compare it with the plan."""
 
-    ARGUMENTS = {
-        # For apply: the directory for snapshots, and the variable with the source of cluster_snapshot.
-        "dest": {"type": "str"}, "source_variable": {"type": "str"},
-        # The result of this task at the start of the run.
-        "run": {"type": "dict"},
-        "rolls_back": {"type": "bool", "default": False}}
+    # For apply: the result of this task at the start of the run.
+    ARGUMENTS = {"run": {"type": "dict"}}
 
-    def step(self, dest: str | None, source_variable: str, run: dict[str, Any] | None,
-             rolls_back: bool) -> dict[str, Any]:
+    def step(self, run: dict[str, Any] | None) -> dict[str, Any]:
         """Return all hosts if this is the first batch. For apply, also return the snapshot and ``_OF_RUN``."""
+        playbook = self.variables.raw[PLAYBOOK]
         if not run:
-            check_variables(self.variables, self._task, self._loader, is_window=dest is not None,
-                            only=OF_ROLLBACK if rolls_back else None)
+            check_variables(self.variables, self._task, self._loader, is_window=playbook == "apply",
+                            only=OF_ROLLBACK if playbook == "rollback" else None)
         batch, hosts = self.variables.get("ansible_play_batch"), self.variables.get("ansible_play_hosts_all")
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
         result: dict[str, Any] = {"hosts": list(hosts) if hosts[0] in batch and not run else []}
-        if dest is None:
+        if playbook != "apply":
             return result
         try:
             if not run:
                 refuse_preview(self.variables)
-            # This refuses an invalid value.
+            # This refuses the value that only a preview accepts.
             wants_pod(self.variables.get)
-            snapshot = self._next_batch(run, source_variable, dest) if run else self._start(source_variable, dest)
+            snapshot = self._next_batch(run) if run else self._start()
         except (AnsibleError, *INPUT_ERRORS) as error:
             return {**result, "failed": True, "msg": getattr(error, "message", None) or str(error)}
         return {**snapshot, **result, "changed": False}
 
-    def _start(self, source_variable: str, dest: str) -> dict[str, Any]:
+    def _start(self) -> dict[str, Any]:
         settings = resolve_settings(self.variables, self._task.get_play())
         windows = checked_windows(settings, bool(self._task.check_mode))
         window = windows[self.host]
-        snapshot = self._input(window, source_variable, dest)
+        snapshot = self._input(window)
         if window.is_strict and not snapshot.get("counts", {}).get("Node"):
             Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
         run_id = runs.new_run_id()
@@ -78,20 +75,21 @@ class ActionModule(Step):
         return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,
                 "compares_nodes": judges_losses or any(of_host.plan_name for of_host in windows.values())}
 
-    def _next_batch(self, run: dict[str, Any], source_variable: str, dest: str) -> dict[str, Any]:
+    def _next_batch(self, run: dict[str, Any]) -> dict[str, Any]:
         window = Window.of_host(self.host)
         if not window.has_current_endpoints:
             return run
-        return {**self._input(window, source_variable, dest), **{key: run[key] for key in _OF_RUN}}
+        return {**self._input(window), **{key: run[key] for key in _OF_RUN}}
 
-    def _input(self, window: Window, source_variable: str, dest: str) -> dict[str, Any]:
-        snapshot = self._snapshot(window, self.variables.get(source_variable), dest)
+    def _input(self, window: Window) -> dict[str, Any]:
+        snapshot = self._snapshot(window)
         problem = window.plan and window.plan.input_problem(snapshot)
         if problem:
             raise ValueError(problem)
         return snapshot
 
-    def _snapshot(self, window: Window, source: Any, dest: str) -> dict[str, Any]:
+    def _snapshot(self, window: Window) -> dict[str, Any]:
+        source, dest = self.variables.get("fleet_source"), f"{self.variables.get('fleet_dir')}/snapshots"
         if source:
             warn_if_replaced(self.variables, source)
             return save_snapshot(self, self.variables, {**source, "dest": dest})

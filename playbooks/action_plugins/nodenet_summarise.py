@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_lim
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK, resolve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
@@ -41,12 +42,15 @@ class ActionModule(ActionBase):
             from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.client import delete_pods
 
             delete_pods()
-        check_playbook_values(variables)
+        # The other playbooks have checked their variables before they read the cluster.
+        if variables.raw[PLAYBOOK] == "merge_reports":
+            check_playbook_values(variables)
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)
         # A merge has none of these.
         arguments = {"survey": "", "publish": False, "audit": True, **self._task.args}
+        arguments.update({option: resolve(variables, f"nodenet_{option}") for option in ("ignore", "fail_on")})
         survey, publishes = arguments.pop("survey"), arguments.pop("publish")
         if survey:
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}

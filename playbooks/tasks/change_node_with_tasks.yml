@@ -11,7 +11,7 @@
 # If a task cannot reach the node, Ansible removes the node from the run, so that it is not confirmed.
 - name: Run the probe tasks of the user
   ansible.builtin.include_tasks:
-    file: "{{ nodenet_probe_tasks | expanduser | realpath }}"
+    file: "{{ query('nodenet_variable', 'nodenet_probe_tasks', absolute=true)[0] }}"
   when: not ansible_check_mode
 
 - name: Confirm the change

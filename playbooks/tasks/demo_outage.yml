@@ -27,7 +27,7 @@
     results_dir: nodenet-results
     hosts: "{{ ansible_play_hosts_all }}"
     audit: true
-    dest: "{{ nodenet_dir | default(omit) }}"
+    dest: "{{ omit if nodenet_dir | default(none) is none else query('nodenet_variable', 'nodenet_dir')[0] }}"
 
 - name: Check that the audit names the rule
   ansible.builtin.assert:

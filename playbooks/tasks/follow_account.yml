@@ -42,7 +42,7 @@
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     fleet_rbac: "{{ (lookup('ansible.builtin.file', playbook_dir ~ '/../roles/follow/files/rbac.yml') | from_yaml) }}"
     fleet_objects: >-
-      {{ fleet_rbac['items'] if nodenet_follow_floating_ips | default(false) | bool
+      {{ fleet_rbac['items'] if query('nodenet_variable', 'nodenet_follow_floating_ips')[0]
          else fleet_rbac['items'] | selectattr('metadata.name', '==', 'nodenet-follow') }}
   module_defaults:
     group/kubernetes.core.k8s: "{{ fleet_connection.options }}"

@@ -7,11 +7,9 @@
     error_variable: fleet_error
     dest: "{{ fleet_dest }}"
     snapshot: "{{ fleet_snapshot }}"
-    audit: "{{ fleet_audit | default(false) }}"
-    ignore: "{{ nodenet_ignore | default(omit) }}"
-    fail_on: "{{ nodenet_fail_on | default(omit) }}"
-    readiness: "{{ fleet_readiness | default(false) }}"
+    audit: "{{ fleet_playbook in ['verify', 'collect'] }}"
+    readiness: "{{ fleet_playbook == 'nftables_readiness' }}"
     survey: "{{ fleet_round.survey | default('') }}"
-    publish: "{{ fleet_publishes | default(false) }}"
+    publish: "{{ fleet_playbook == 'verify' }}"
   run_once: true
   register: fleet_report

@@ -69,6 +69,7 @@ class ActionModule(ActionBase):
         self._variables = task_vars or {}
         use_vault_passwords(self._loader)
         self._drop_unrelated_variable()
+        self._given = set(self._task.args)
         _result, arguments = self.validate_argument_spec(
             argument_spec=documented_arguments(explain_step.DOCUMENTATION), required_by={"read": "question"},
             mutually_exclusive=[("source", "question")], required_one_of=[("source", "question")])
@@ -103,7 +104,8 @@ class ActionModule(ActionBase):
 
     def _start(self, options: dict[str, Any]) -> Progress:
         variables = Variables.of_task(self, self._variables)
-        check_playbook_values(variables)
+        # An inventory may use the name that the task has dropped for something else.
+        check_playbook_values(variables, without={"destination", "service"}.difference(self._given))
         check_unloaded(variables, self._loader)
         # This refuses a wrong value also if no node is read.
         wants_pod(variables.get)

@@ -23,7 +23,7 @@ from ..plugin_utils.common.node.time_limit import PACKAGE_ACTION, keeping_limit
 from ..plugin_utils.common.settings import Variables
 from ..plugin_utils.common.templating import evaluate
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
-from ..plugin_utils.common.variable_values import check_node_values, check_playbook_values
+from ..plugin_utils.common.variable_values import check_defined, check_node_values
 
 #: The role ``node`` derives defaults of this role from these variables, with the filter ``default``.
 _OF_KUBE_NAT = ("kube_nat_layout", "kube_nat_mode", "kube_nat_nodeport_addresses", "kube_nat_localhost_nodeports")
@@ -38,7 +38,7 @@ def _check_variables(variables: Variables, stage: str | None) -> None:
     if stage == BEFORE_RULES:
         check_node_values(variables)
     else:
-        check_playbook_values(variables, _OF_KUBE_NAT)
+        check_defined(variables, _OF_KUBE_NAT)
 
 
 class ActionModule(ActionBase):

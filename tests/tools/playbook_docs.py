@@ -60,6 +60,11 @@ def _cells(playbook: str, variable: PlaybookVariable) -> str:
     elif playbook == next(iter(variable.rows)):
         default = _marked(variable.computed_default)
     meaning = _marked(variable.rows[playbook]).replace("|", "\\|").replace("\n", "<br>")
+    if variable.choices:
+        meaning += f"<br>Choices: {', '.join(f'`{choice}`' for choice in variable.choices)}"
+    if variable.type == "int":
+        lowest, highest = variable.limits
+        meaning += f"<br>From {lowest} to {highest}" if highest else f"<br>At least {lowest}"
     return f"{variable.type} | {default} | {meaning}"
 
 

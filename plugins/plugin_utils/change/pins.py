@@ -15,10 +15,10 @@ from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ..common.host_notes import HostNotes
 from ..common.protections import protects_less
-from ..common.settings import Options
+from ..common.settings import Options, role_variables
 from ..common.variable_table import VARIABLES, Pin
 from .review import fixed_options
-from .window_settings import WindowSettings
+from .window_settings import STORAGE, WindowSettings
 
 #: The kind of entries that each module has in an outlook, and what messages call one.
 _ENTRIES = {"floating_ip": (FLOATING_IPS, "floating IP"), "calico_masq": (POOLS, "pool"),
@@ -63,6 +63,8 @@ def weaker_settings(planned: Mapping[str, Any], settings: WindowSettings, hosts:
         pin = VARIABLES[name].pin if name in VARIABLES else None
         if name in settings.problems and old:
             yield f"{name} was planned as {json.dumps(old)}, and is now undefined"
+        elif name == STORAGE:
+            yield from _changed_storage(old, current[name])
         elif pin and name in current and protects_less(pin, old, current[name], hosts):
             if pin is Pin.MORE_ENTRIES:
                 yield from (f"{name} no longer has \"{entry}\"" for entry in old if entry not in current[name])
@@ -70,9 +72,24 @@ def weaker_settings(planned: Mapping[str, Any], settings: WindowSettings, hosts:
                 yield f"{name} was planned as {json.dumps(old)}, and is now {json.dumps(current[name])}"
 
 
+def _changed_storage(planned: Mapping[str, Any], current: Mapping[str, Any]) -> Iterator[str]:
+    was_on, is_on = planned["node_persistence"], current["node_persistence"]
+    if was_on != is_on:
+        yield f"node_persistence was planned as {json.dumps(was_on)}, and is now {json.dumps(is_on)}"
+        return
+    # The comparison of the node names a module that was switched on or off.
+    for module in filter(current["directories"].__contains__, planned["directories"]):
+        old, new = planned["directories"][module], current["directories"][module]
+        if old and new and old != new:
+            yield f"node_state_dir: the configuration was planned in {old}, and would now be stored in {new}"
+        elif old != new:
+            yield (f"node_remember or {role_variables(module)['remember'][0]}: the configuration of {module} was "
+                   f"planned {'as stored, and is now not' if old else 'as not stored, and is now'} stored")
+
+
 def _pinned_variables(settings: WindowSettings) -> dict[str, Any]:
     """Return the settings that the report of a plan shows. One without a value is shown as unknown, and not pinned."""
-    pinned = {name: value for name, value in settings.values.items() if VARIABLES[name].pin}
+    pinned = {name: value for name, value in settings.values.items() if name == STORAGE or VARIABLES[name].pin}
     if "nodenet_probes" in pinned:
         pinned["nodenet_probes"] = [step["text"] for step in pinned["nodenet_probes"]]
     if "nodenet_probe_tasks" in pinned:

@@ -104,8 +104,9 @@ def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> 
         raise ValueError(f"{_with_hosts(invalid)}. No node was changed")
     weaker: dict[str, list[str]] = {}
     for host, window in windows.items():
-        for text in window.plan.weaker_settings(host, window.settings, len(windows)) if window.plan else ():
-            weaker.setdefault(text, []).append(host)
+        if window.plan:
+            for text in dict.fromkeys(window.plan.weaker_settings(host, window.settings, len(windows))):
+                weaker.setdefault(text, []).append(host)
     if weaker:
         raise ValueError(f"The window has less protection than the plan has shown. {_with_hosts(weaker)}. No node was "
                          f"changed. Use the planned values, or {PLAN_AGAIN}")

@@ -7,33 +7,32 @@ from __future__ import annotations
 
 import json
 import os
-import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
-from ansible.module_utils.common.validation import check_type_int, check_type_list
 
-from ...module_utils.messages import short_repr
-from ..common.arguments import given_arguments
 from ..common.files import sha256_of
 from ..common.host_notes import HostNotes
 from ..common.host_variables import variables_by_host
+from ..common.resolver import PLAYBOOK, resolve, value_or_default
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.selection.host_pattern import first_host
-from ..common.settings import Variables, as_switch
+from ..common.settings import Variables, audited_modules, role_variables, unstored_modules
 from ..common.templating import as_template, as_text
 from ..common.variable_table import VARIABLES
 from .gate import refuses_losses
+from .preview.variables import preview_variable
 from .probes import describe_probe, probe_steps
 
 SERIAL = "nodenet_serial"
+#: The setting that says whether and where a host stores its configuration. Only a run with a plan has it.
+STORAGE = "storage"
 #: The key of a playbook's snapshot which says that the run has resolved the settings.
 HAS_SETTINGS = "has_settings"
 _PER_HOST = [name for name, variable in VARIABLES.items() if variable.in_window and variable.per_host]
 _STORED = HostNotes("window-settings")
-_is_batch_size = re.compile(r"-?\d+%?").fullmatch
 
 
 class WindowSettings(NamedTuple):
@@ -73,7 +72,7 @@ def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSetting
 def batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[int | str]:
     """Return the value of ``nodenet_serial``: that of the play, or else that of the first host of its pattern.
 
-    Raises ``ValueError`` or ``AnsibleActionFail``.
+    Raises ``AnsibleActionFail``.
     """
     value, hostvars = None, variables.raw.get("hostvars")
     if is_of_play:
@@ -81,9 +80,7 @@ def batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[in
     elif hostvars and (host := first_host(variables.raw["groups"], pattern)) and SERIAL in hostvars.raw_get(host):
         of_host = {"host": as_text(host), SERIAL: as_template("{{ hostvars[host].nodenet_serial }}")}
         value = variables.of_values({"hostvars": hostvars, **of_host}).read(SERIAL)
-    sizes = [str(size).strip() for size in _typed(SERIAL, value)]
-    if not all(map(_is_batch_size, sizes)):
-        raise ValueError(f"{SERIAL}: {short_repr(value)} is not a list of numbers and percentages")
+    sizes = [size.strip() for size in value_or_default(SERIAL, value)]
     return [size if size.endswith("%") else int(size) for size in sizes]
 
 
@@ -93,6 +90,8 @@ def _resolve(variables: Variables, of_run: WindowSettings) -> WindowSettings:
     with_defaults = variables.of_values({**ROLE_DEFAULTS, **variables.raw})
     for name in _PER_HOST:
         _add(settings, name, _host_value, name, with_defaults, name in variables.raw)
+    if variables.raw.get(PLAYBOOK) == "plan" or settings.values.get("nodenet_plan"):
+        _add(settings, STORAGE, _storage, with_defaults)
     with suppress(AnsibleActionFail, TypeError):
         return settings._replace(refuses_losses=refuses_losses(with_defaults))
     return settings
@@ -106,34 +105,39 @@ def _add(settings: WindowSettings, name: str, read: Callable[..., Any], *argumen
 
 
 def _host_value(name: str, variables: Variables, is_set: bool) -> Any:
-    value = variables.read(name) if is_set else None
-    if name == "nodenet_probes" and value is not None:
+    value = value_or_default(name, variables.read(name) if is_set else None)
+    if name == "nodenet_probes" and value:
         own_names = {str(variables.get(own)).lower() for own in ("inventory_hostname", "ansible_host")}
-        probes = given_arguments({name: {"type": "list"}}, {name: value})[name] or []
-        return [{**step, "text": describe_probe(probes[step["position"]], step["kind"], own_names)}
-                for step in probe_steps(probes)]
-    value = _typed(name, value)
+        return [{**step, "text": describe_probe(value[step["position"]], step["kind"], own_names)}
+                for step in probe_steps(value)]
     if name == "nodenet_probe_tasks" and value:
         path = os.path.realpath(os.path.expanduser(value))
         with suppress(OSError):
             return {"name": value, "path": path, "sha256": sha256_of(path)}
         return {"name": value, "path": path}
-    return list(map(str, value)) if isinstance(value, list) else value
+    return value
 
 
-def _typed(name: str, value: Any) -> Any:
-    """Return a value with the type of its variable, or the default. Raises ``ValueError`` or ``AnsibleActionFail``."""
-    variable = VARIABLES[name]
-    value = variable.default if value is None else value
-    if variable.type == "bool":
-        return as_switch(name, value)
-    try:
-        if variable.type == "int":
-            return check_type_int(value)
-        if variable.type == "list":
-            return check_type_list(given_arguments({name: {"type": "list"}}, {name: value}).get(name) or [])
-        if value and isinstance(value, (list, Mapping)):
-            raise TypeError
-    except TypeError:
-        raise ValueError(f"{name}: {short_repr(value)} does not have the type {variable.type}") from None
-    return str(value or "")
+def _storage(variables: Variables) -> dict[str, Any]:
+    """Return ``node_persistence``, and the directory in which each module stores its configuration, or null."""
+    unstored = unstored_modules(variables)
+    directories: dict[str, str | None] = {}
+    for module in audited_modules(variables, has_calico=False):
+        # Only an extra variable gives a module a directory of its own.
+        own = role_variables(module)["state_dir"][0]
+        directory = (variables.read(own) if own in variables.extra else None) or variables.read("node_state_dir")
+        directories[module] = None if module in unstored else os.path.normpath(str(directory))
+    return {"node_persistence": variables.is_on("node_persistence", True), "directories": directories}
+
+
+def planned_input(variables: Variables) -> str:
+    """Return the path of the plan whose cluster file replaces the source of the cluster; empty if there is none."""
+    playbook = variables.raw.get(PLAYBOOK)
+    if playbook not in ("plan", "apply"):
+        return ""
+    # Apply has checked these variables. In a plan, they may use others that only apply gets.
+    with suppress(AnsibleActionFail):
+        if resolve(variables, "nodenet_planned_input") and not preview_variable(variables):
+            path = resolve(variables, "nodenet_plan")
+            return os.path.realpath(os.path.expanduser(path)) if path else ""
+    return ""

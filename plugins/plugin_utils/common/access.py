@@ -10,7 +10,8 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
-from ...module_utils.messages import short_repr
+from .resolver import PLAYBOOK, given_value, resolve
+from .settings import Variables
 
 ACCESS = "nodenet_access"
 INVENTORY, POD = "inventory", "pod"
@@ -24,12 +25,15 @@ NOT_THROUGH_PODS = (f"{ACCESS} applies only to the playbooks verify, explain, co
 Value = Callable[[str], Any]
 
 
+def audits_saves(variables: Variables) -> bool:
+    """Return whether the running playbook is verify, and reads the nodes from ``nodenet_saves``."""
+    return variables.raw.get(PLAYBOOK) == "verify" and bool(resolve(variables, "nodenet_saves"))
+
+
 def wants_pod(value: Value) -> bool:
     """Return whether a host is to be read through a pod."""
-    access = value(ACCESS)
+    access = given_value(ACCESS, value(ACCESS))
     if access == NO_ACCESS:
         raise AnsibleActionFail(f"{ACCESS}: {NO_ACCESS} is only for the playbook plan with nodenet_proposed or "
                                 "nodenet_proposed_deletions. To audit without access, set nodenet_saves")
-    if access not in (None, INVENTORY, POD):
-        raise AnsibleActionFail(f"{ACCESS}: {short_repr(access)} is neither {INVENTORY} nor {POD}")
     return bool(access == POD)

@@ -12,8 +12,7 @@ from .near_misses import refuse_near_misses_of_play
 from .selection.host_pattern import ignored_pattern
 from .settings import Variables
 from .unloaded_variables import check_unloaded
-from .variable_table import variables_of
-from .variable_values import check_playbook_values, check_window_values
+from .variable_values import check_playbook_values
 
 
 def check_variables(variables: Variables, task: Any, loader: Any, is_window: bool = False,
@@ -25,12 +24,7 @@ def check_variables(variables: Variables, task: Any, loader: Any, is_window: boo
     # The first task of apply runs once, on another host if the first one has failed in an earlier playbook.
     if not is_window and variables.get("inventory_hostname") != variables.get("ansible_play_hosts_all")[0]:
         return
-    if is_window:
-        check_window_values(variables)
-    elif "fleet_api" in variables.raw:
-        check_playbook_values(variables, variables_of("follow"))
-    else:
-        check_playbook_values(variables, only or variables_of("prepare", "remove", "ipvs_cleanup"))
+    check_playbook_values(variables)
     problem = ignored_pattern(variables, task)
     if problem:
         raise ValueError(f"{problem}. No node was changed")

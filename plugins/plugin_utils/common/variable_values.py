@@ -3,13 +3,13 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Evaluates the variables that a run will use before it writes anything.
 
-A module reads its variables only when it is its turn, and the playbooks apply the filter ``default``, which hides an
-undefined value. Each function raises ``AnsibleActionFail`` with the name of the variable.
+A module reads its variables only when it is its turn. Each function raises ``AnsibleActionFail`` with the name of the
+variable.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
@@ -25,15 +25,17 @@ from .blank_variables import is_role_default
 from .entry_lists import ENTRY_LISTS, parts_of
 from .host_variables import variables_by_host
 from .references import References
+from .resolver import PLAYBOOK, blank_warning, given_value
 from .role_defaults import NODE_DEFAULTS, ROLE_DEFAULTS
 from .settings import CALICO_MODULES, NODE_VARIABLES, Variables, audited_modules, prefix_of, role_variables
 from .unknown_variables import is_public
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES, variables_of
 
-#: The others may be undefined while a window is planned.
+#: For modules that a play of the user runs. The others may be undefined while a window is planned.
 _OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "collect", "merge_reports")
-#: The settings of the window are checked when they are resolved.
-_OF_APPLY = {name for name in variables_of("apply") if not VARIABLES[name].in_window}
+#: These playbooks check all their hosts at the start. In an audit, a mistake on one host hides no other result.
+_CHECK_ALL_HOSTS = ("plan", "prepare", "remove", "ipvs_cleanup", "follow")
+_REFUSALS = [name for name in VARIABLES.keys() - PLAYBOOK_VARIABLES if name.endswith("_refuse")]
 #: Conditions of tasks read these variables, and would take null for false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
 #: A variable that uses one of these has a value only after that module has run.
@@ -44,9 +46,30 @@ _CALICO_ENTRIES = (*(name for name, (module, _option) in ENTRY_LISTS.items() if 
 _Specs = dict[str, Mapping[str, Any]]
 
 
-def check_playbook_values(variables: Variables, only: Collection[str] | None = None) -> None:
-    """Check variables on the host of the task; by default those of the playbooks that change no node."""
-    _Check().values(variables, _playbook_specs(only or _OF_READING))
+def check_playbook_values(variables: Variables, without: Collection[str] = ()) -> None:
+    """Check the variables of the running playbook. Each playbook does this before it reads a cluster or a node."""
+    playbook, check = variables.raw.get(PLAYBOOK), _Check()
+    names = (variables_of(playbook) if playbook else _OF_READING).difference(without)
+    if playbook == "apply":
+        replaced: dict[str, Any] = {}
+
+        def check_host(of_host: Variables) -> None:
+            check.table(of_host, names)
+            check.node(of_host.with_values(replaced))
+
+        check.table(variables, [name for name in names if not VARIABLES[name].per_host])
+        if variables.get("fleet_source"):
+            replaced["node_cluster"] = None
+        _on_all_hosts(variables, check_host)
+    elif playbook in _CHECK_ALL_HOSTS:
+        _on_all_hosts(variables, lambda of_host: check.table(of_host, names))
+    else:
+        check.table(variables, names)
+
+
+def check_defined(variables: Variables, names: Collection[str]) -> None:
+    """Check that some variables can be evaluated."""
+    _Check().values(variables, dict.fromkeys(names, {}))
 
 
 def check_module_values(variables: Variables, modules: Iterable[str], is_node: bool) -> None:
@@ -57,17 +80,17 @@ def check_module_values(variables: Variables, modules: Iterable[str], is_node: b
 
 def check_node_values(variables: Variables) -> None:
     """Check all variables that the role ``node`` uses on the host of the task."""
-    _Check().node(variables, {})
+    check = _Check()
+    check.table(variables, [name for name in _REFUSALS if not is_role_default(name, variables.raw.get(name))])
+    check.node(variables)
 
 
-def check_window_values(variables: Variables) -> None:
-    """Check all variables that apply uses on all its hosts, so that no batch fails after another has been changed."""
-    check, specs = _Check(), _playbook_specs(_OF_APPLY)
-    replaced: dict[str, Any] = {"node_cluster": None} if variables.get("fleet_source") else {}
+def _on_all_hosts(variables: Variables, check: Callable[[Variables], None]) -> None:
+    """Run a check on each host of the play, so that no batch fails after another has been changed."""
     hosts_by_problem: dict[str, list[str]] = {}
     for host, of_host in variables_by_host(variables):
         try:
-            check.node(of_host.with_values(replaced), specs)
+            check(of_host)
         except (AnsibleActionFail, ValueError) as error:
             hosts_by_problem.setdefault(str(getattr(error, "message", error)).rstrip("."), []).append(host)
     if hosts_by_problem:
@@ -93,8 +116,23 @@ class _Check:
         #: The values that a checked variable has used, by their ids. They are kept, so that no id is used again.
         self._checked: dict[tuple[object, ...], list[Any]] = {}
 
-    def node(self, variables: Variables, others: _Specs) -> None:
-        """Check the variables of the role ``node``, and some others."""
+    def table(self, variables: Variables, names: Collection[str]) -> None:
+        """Check variables of ``variable_table.py``, and warn about those that are blank."""
+        with_defaults = _with_defaults(variables)
+        for name in self._unchecked(with_defaults, variables.raw.keys() & names, "table"):
+            try:
+                value = with_defaults.read(name)
+            except AnsibleActionFail:
+                # The task that uses a role's variable reports this for its host.
+                if name not in PLAYBOOK_VARIABLES and VARIABLES[name].per_host:
+                    continue
+                raise
+            given_value(name, value)
+            if warning := blank_warning(name, value):
+                Display().warning(warning)
+
+    def node(self, variables: Variables) -> None:
+        """Check the variables of the role ``node``."""
         variables = _with_defaults(variables)
         for name in _NOT_NULL:
             if variables.read(name) is None:
@@ -106,17 +144,24 @@ class _Check:
                  if not any(word.startswith(prefixes) for word in self._references.of([name], [variables.raw]))]
         warn_about_unused_entries(variables)
         switches = map(prefix_of, CALICO_MODULES if variables.is_on("node_calico_nat") else ())
-        self.values(variables, {**dict.fromkeys((*NODE_DEFAULTS, *names, *switches), {}), **others})
+        self.values(variables, dict.fromkeys((*NODE_DEFAULTS, *names, *switches), {}))
         self.values(variables, _module_specs(variables, audited_modules(variables, has_calico=False), is_node=True))
 
     def values(self, variables: Variables, specs: _Specs) -> None:
         """Check those of the variables that are set."""
-        for name in sorted(specs.keys() & variables.raw.keys()):
+        for has_spec in (False, True):
+            names = [name for name in specs.keys() & variables.raw.keys() if bool(specs[name]) == has_spec]
+            for name in self._unchecked(variables, names, has_spec):
+                _check_value(name, variables.read(name), specs[name])
+
+    def _unchecked(self, variables: Variables, names: Iterable[str], kind_of_check: object) -> Iterator[str]:
+        """Yield the variables that need the check. A variable has passed it when the caller asks for the next one."""
+        for name in sorted(names):
             words = self._references.of([name], [variables.raw])
             used = [variables.raw.get(word) for word in (name, *sorted(words))]
-            key = (name, bool(specs[name]), *map(id, used))
+            key = (name, kind_of_check, *map(id, used))
             if key not in self._checked and words.isdisjoint(_RESULTS):
-                _check_value(name, variables.read(name), specs[name])
+                yield name
                 self._checked[key] = used
 
 
@@ -133,10 +178,6 @@ def _check_value(name: str, value: Any, spec: Mapping[str, Any]) -> None:
 
 def _with_defaults(variables: Variables) -> Variables:
     return variables.of_values({**ROLE_DEFAULTS, **variables.raw})
-
-
-def _playbook_specs(names: Iterable[str]) -> _Specs:
-    return {name: {"type": "list"} if name in VARIABLES and VARIABLES[name].type == "list" else {} for name in names}
 
 
 def _module_specs(variables: Variables, modules: Iterable[str], is_node: bool) -> _Specs:

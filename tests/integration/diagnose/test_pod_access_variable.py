@@ -39,4 +39,4 @@ def test_pods_need_an_api(folder):
 @pytest.mark.parametrize("playbook", ["verify", "explain", "apply"])
 def test_a_wrong_value_ends_the_run(folder, playbook):
     run_playbook(folder, f"metal.nodenet.{playbook}", nodenet_access="ssh").failed(
-        "nodenet_access: 'ssh' is neither inventory nor pod")
+        "nodenet_access: 'ssh' is not one of inventory, pod")

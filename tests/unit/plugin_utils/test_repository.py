@@ -119,7 +119,7 @@ def test_the_plan_shares_no_runner_and_no_file_with_a_pull_request(top):
 def test_the_preview_is_added_beside_edited_jobs_and_gets_no_secret(top, ci):
     find_additions(top, ci).write()
     write_files(top, {FILES[ci]: "name: mine", "manifests/web.yml": ""})
-    additions = find_additions(top, ci, {"nodenet_proposed": ["manifests"], "nodenet_saves": ["nodes.tar.gz"]})
+    additions = find_additions(top, ci, {"nodenet_proposed": ["manifests"], "nodenet_saves": "nodes.tar.gz"})
     assert list(additions.files) == [PREVIEW_FILES[ci]]
     text = additions.files[PREVIEW_FILES[ci]]
     assert "secrets." not in text and "nodenet-cluster" not in text

@@ -163,10 +163,9 @@ def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Any] | No
 
 def _preview_variables(additions: Additions, given: Mapping[str, Any], indent: str) -> str:
     """Return the entry with the extra variables of the preview. They replace the inventory's source of the cluster."""
-    saves = ",".join(given.get("nodenet_saves", ()))
+    saves = given.get("nodenet_saves")
     values: dict[str, Any] = {"nodenet_refuse": ["losses"], **given}
     values.pop(RENDER_COMMAND, None)
-    values.update({"nodenet_saves": saves} if saves else {})
     values["nodenet_cluster_file"] = [saves] if saves else _setting_paths(additions, "cluster")
     for name in ("nodenet_proposed", "nodenet_proposed_deletions", "nodenet_cluster_file"):
         for path in values.get(name, ()):

@@ -9,6 +9,7 @@ import os
 from typing import NamedTuple
 
 from ...common.host_variables import variables_by_host
+from ...common.resolver import resolve
 from ...common.settings import Variables
 
 APPLIED, DELETED = "nodenet_proposed", "nodenet_proposed_deletions"
@@ -26,18 +27,16 @@ class ManifestSources(NamedTuple):
 
 def manifest_sources(variables: Variables) -> ManifestSources:
     """Return where the manifests of a preview are. Raises ``ValueError``."""
-    applied, deleted, base = (manifest_paths(variables, name) for name in (APPLIED, DELETED, BASE))
-    if variables.get(BASE) == "":
-        raise ValueError(f"{BASE} is an empty text. Give a path, or [] for a preview without a base")
+    applied, deleted, base = (resolve(variables, name) for name in (APPLIED, DELETED, BASE))
     if not applied and (base or not deleted):
         raise ValueError(f"{BASE if base else NAMESPACE} is set, but {APPLIED} is not. Set it to the manifests after "
                          "the change")
-    return ManifestSources(applied, deleted, str(variables.get(NAMESPACE) or ""), base)
+    return ManifestSources(applied, deleted, resolve(variables, NAMESPACE), base)
 
 
 def preview_variable(variables: Variables) -> str:
     """Return the name of a variable that asks for a preview; empty if none does."""
-    return next((name for name in (APPLIED, DELETED, BASE, NAMESPACE) if variables.get(name)), "")
+    return next((name for name in (APPLIED, DELETED, BASE, NAMESPACE) if resolve(variables, name)), "")
 
 
 def refuse_preview(variables: Variables) -> None:
@@ -48,17 +47,7 @@ def refuse_preview(variables: Variables) -> None:
                              "the manifests with kubectl, and remove this variable. No node was changed")
 
 
-def manifest_paths(variables: Variables, name: str) -> list[str]:
-    """Return the paths in a variable: a list, or a text with commas. Raises ``ValueError``."""
-    value = variables.get(name) or []
-    if isinstance(value, str):
-        value = [value] if os.path.exists(os.path.expanduser(value)) else value.split(",")
-    if not isinstance(value, list) or not all(isinstance(path, str) and path for path in value):
-        raise ValueError(f"{name}: the value is neither a path nor a list of paths. Put the manifests into files")
-    return [os.path.expanduser(str(path)) for path in value]
-
-
 def saves_path(variables: Variables) -> str:
     """Return the archive or directory with the states of the nodes; empty if there is none."""
-    path = variables.get("nodenet_saves")
-    return os.path.realpath(os.path.expanduser(str(path))) if path else ""
+    path = resolve(variables, "nodenet_saves")
+    return os.path.realpath(os.path.expanduser(path)) if path else ""

@@ -22,9 +22,10 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
 
-from ....module_utils.messages import printable, short_repr
+from ....module_utils.messages import printable
 from ..hooks import missing_hook
 from ..host_notes import HostNotes
+from ..resolver import given_value
 from ..settings import Variables
 from .processes import end_shared_ssh, kill_commands, start_without_signals
 from .running_guards import Patience
@@ -62,7 +63,7 @@ def limit_connection(action: Any, variables: Variables) -> None:
 
 def require_limit(action: Any, variables: Variables) -> None:
     """Raise ``AnsibleActionFail`` if a task of our plays has not got its limit from the callback plugin."""
-    if "fleet_slice" in variables.raw and not all(name in vars(action._connection) for name in _METHODS):
+    if "fleet_hosts" in variables.raw and not all(name in vars(action._connection) for name in _METHODS):
         raise AnsibleActionFail(missing_hook(f"enforce {VARIABLE}"))
 
 
@@ -79,10 +80,7 @@ def keeping_limit(connection: Any) -> Iterator[None]:
 
 def seconds_for(action_name: str, variables: Variables) -> int:
     """Return the limit of a task's commands. Raises ``AnsibleActionFail`` if the variable is invalid."""
-    given = variables.get(VARIABLE)
-    if given is not None:
-        if not str(given).isdecimal() or not 0 < int(given) <= threading.TIMEOUT_MAX:
-            raise AnsibleActionFail(f"{VARIABLE}: {short_repr(given)} is not a positive whole number of seconds")
+    if given := given_value(VARIABLE, variables.get(VARIABLE)):
         return int(given)
     if action_name == PACKAGE_ACTION:
         return _DEFAULT_FOR_PACKAGES

@@ -19,7 +19,7 @@ from ansible.plugins.loader import get_shell_plugin
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
-from ...common.access import ACCESS, NOT_THROUGH_PODS, READS_THROUGH_PODS, wants_pod
+from ...common.access import ACCESS, NOT_THROUGH_PODS, READS_THROUGH_PODS, audits_saves, wants_pod
 from ...common.node.time_limit import limit_connection
 from ...common.settings import Variables
 from .client import RUN, START, ask
@@ -70,7 +70,7 @@ class PodConnection(ConnectionBase):
 
 def start_pods(variables: Variables) -> None:
     """Start the pods of all hosts at once, from a task that runs once. Raises ``AnsibleActionFail``."""
-    if READS_THROUGH_PODS in variables.raw and not variables.is_on("fleet_of_saves"):
+    if READS_THROUGH_PODS in variables.raw and not audits_saves(variables):
         values = map(of_other_hosts(variables), variables.raw["ansible_play_hosts"])
         _start(variables, [target_of(value) for value in values if wants_pod(value)])
 

@@ -6,18 +6,17 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ....module_utils.messages import short_repr
 from ....modules.cluster_snapshot import DOCUMENTATION
 from ...common.access import ACCESS, POD, Value
 from ...common.arguments import documented_arguments
 from ...common.kubespray import kubespray_node_name
+from ...common.resolver import value_or_default
 from ...common.settings import Variables
 from ...common.variable_table import VARIABLES
 from .model import Settings, Target
@@ -27,7 +26,6 @@ DEFAULT_NAMESPACE: str = VARIABLES["nodenet_pod_namespace"].default
 #: The default deadline in seconds, and what each host adds to it.
 _DEADLINE, _DEADLINE_PER_HOST = 900, 5
 _MAX_DEADLINE = 86400
-_is_namespace = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?").fullmatch
 
 
 def of_other_hosts(variables: Variables) -> Callable[[str], Value]:
@@ -46,9 +44,7 @@ def of_other_hosts(variables: Variables) -> Callable[[str], Value]:
 
 def target_of(value: Value, node: str = "") -> Target:
     """Return how to find the Node of a host, and the image of its pod. ``node``: its name, if that is known."""
-    image = _or_default(value("nodenet_pod_image"), DEFAULT_IMAGE)
-    if not isinstance(image, str) or image.split() != [image]:
-        raise AnsibleActionFail(f"nodenet_pod_image: {short_repr(image)} is not the name of an image")
+    image = value_or_default("nodenet_pod_image", value("nodenet_pod_image"))
     given = node or value("kube_nat_node_name") or value("node_name") or kubespray_node_name(value)
     host = _plain(value("inventory_hostname")).lower()
     if given and _plain(given).lower() != host:
@@ -58,15 +54,11 @@ def target_of(value: Value, node: str = "") -> Target:
 
 def settings_of(variables: Variables) -> Settings:
     """Return what all pods of the play have in common."""
-    namespace = _or_default(variables.get("nodenet_pod_namespace"), DEFAULT_NAMESPACE)
-    if not _is_namespace(str(namespace)):
-        raise AnsibleActionFail(f"nodenet_pod_namespace: {short_repr(namespace)} is not the name of a namespace")
-    default = min(_DEADLINE + _DEADLINE_PER_HOST * len(variables.raw["ansible_play_hosts_all"]), _MAX_DEADLINE)
-    deadline = _or_default(variables.get("nodenet_pod_deadline"), default)
-    if not str(deadline).isdecimal() or not 0 < int(deadline) <= _MAX_DEADLINE:
-        raise AnsibleActionFail(f"nodenet_pod_deadline: {short_repr(deadline)} is not a number of seconds from 1 to "
-                                f"{_MAX_DEADLINE}")
-    return Settings(_plain(namespace), int(deadline))
+    namespace, deadline = (value_or_default(name, variables.get(name))
+                           for name in ("nodenet_pod_namespace", "nodenet_pod_deadline"))
+    if deadline is None:
+        deadline = min(_DEADLINE + _DEADLINE_PER_HOST * len(variables.raw["ansible_play_hosts_all"]), _MAX_DEADLINE)
+    return Settings(_plain(namespace), deadline)
 
 
 def api_of(variables: Variables) -> dict[str, Any]:
@@ -81,10 +73,6 @@ def api_of(variables: Variables) -> dict[str, Any]:
             return dict(json.loads(json.dumps(checked.validated_parameters["api"], default=str)))
     raise AnsibleActionFail(f"{ACCESS}: {POD} needs the API of the cluster. Set nodenet_cluster_api, or use the "
                             "inventory plugin metal.nodenet.cluster with a kubeconfig")
-
-
-def _or_default(value: Any, default: Any) -> Any:
-    return default if value is None else value
 
 
 def _plain(value: Any) -> str:

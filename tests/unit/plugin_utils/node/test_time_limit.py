@@ -29,5 +29,5 @@ def test_the_default_grows_with_the_work(variables, seconds):
 
 @pytest.mark.parametrize("value", [0, -1, 1.5, True, "", "5m", [5], 10**30])
 def test_other_values_than_seconds_are_refused(value):
-    with pytest.raises(AnsibleActionFail, match="nodenet_node_timeout: .* is not a positive whole number"):
+    with pytest.raises(AnsibleActionFail, match="nodenet_node_timeout: .* is not a whole number from 1 to"):
         limit(nodenet_node_timeout=value)

@@ -10,10 +10,13 @@ from functools import partial
 
 import pytest
 import yaml
+from ansible.errors import AnsibleActionFail
+from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import manifest_sources
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.documents import read_documents
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 from support.proposals import BASE, compared, manifest, named, proposed, shop
 
 HTTP, HTTPS = {"name": "http", "port": 80, "targetPort": "http"}, {"name": "https", "port": 443, "targetPort": "http"}
@@ -115,8 +118,8 @@ def test_a_base_is_never_empty_by_mistake(tmp_path, base, message):
     ({"nodenet_proposed_namespace": "store"}, "_namespace is set, but nodenet_proposed is not"),
     ({"nodenet_proposed": "a", "nodenet_proposed_base": ""}, "_base is an empty text")])
 def test_variables_that_would_be_ignored(variables, message):
-    with pytest.raises(ValueError, match=message):
-        manifest_sources(variables)
+    with pytest.raises((ValueError, AnsibleActionFail), match=message):
+        manifest_sources(Variables(variables, Templar(None, variables)))
 
 
 def test_a_deletion_replaces_an_object_that_is_equal_on_both_sides(tmp_path, cluster):
