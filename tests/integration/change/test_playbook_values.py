@@ -51,4 +51,4 @@ def test_a_window_runs_with_null_in_its_variables_and_warns(fleet):
         "node_persistence was planned as false, and is now true")
     assert "nodenet_refuse is null" in fleet.playbook("apply", nodenet_plan=".nodenet/plan.json", **nulls).ok().flat
     fleet.playbook("verify", **nulls, nodenet_saves=None, nodenet_connect=None)
-    assert fleet.read(".nodenet/verify.json")["hosts"]
+    assert "node1" in (fleet.folder / ".nodenet/verify.json").read_text()
