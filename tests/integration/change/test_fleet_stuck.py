@@ -155,7 +155,7 @@ def test_the_plays_of_the_user_have_no_limit(fleet):
 
 @pytest.mark.slow
 def test_an_invalid_limit_stops_apply_before_it_writes(fleet):
-    fleet.playbook("apply", nodenet_node_timeout="5m").failed("nodenet_node_timeout: '5m' is not a positive")
+    fleet.playbook("apply", nodenet_node_timeout="5m").failed("nodenet_node_timeout: '5m' is not a whole number")
     assert not has_services(fleet, "node1")
 
 
