@@ -29,6 +29,7 @@ from ..modules.cluster_snapshot import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.file import no_garbage_collection
+from ..plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
 from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
 from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
@@ -104,6 +105,8 @@ class ActionModule(ActionBase):
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
+            if not audit:
+                note_pod_addresses(snapshot.sha256, unselected)
         if not self._task.check_mode and not options["audit"]:
             folder.accept(services, snapshot.sha256)
         changes = audit.record_changes(snapshot) if audit else ""

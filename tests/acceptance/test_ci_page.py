@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 from live.binaries import binary
-from support.ci_jobs import FILES, PREVIEW_FILES, Job, commit
+from support.ci_jobs import FILES, PREVIEW_FILES, Job, commit, git
 from support.cluster_api import PATHS, TOKEN, tls_api_server
 from support.fleet import cluster
 from support.node import node
@@ -84,6 +84,12 @@ def test_the_job_preview_fails_a_manifest_without_access(new_repository, tmp_pat
     assert "has no base" not in job.run(succeeds=False, GITHUB_BASE_REF="main")
     assert re.search("Refused:.* manifests/web.yml: .* no endpoints are left", job.summary.read_text())
     assert [path.name for path in job.artifacts()] == ["plan.html", "plan.json", "plan.md", "plan.xml"]
+    git(repository, "commit", "--quiet", "--allow-empty",
+        "--message=Retire web\n\nAccept-Loss: default/web0, {{ 6 * 7 }}\nAccept-Loss: $(exit 1) \"'")
+    commit(repository)
+    output = job.run(installs=False, GITHUB_BASE_REF="main")
+    assert "LOSS (accepted): default/web0" in output
+    assert "'{{ 6 * 7 }}' is accepted, but matches no loss" in output
 
 
 @pytest.fixture

@@ -69,8 +69,18 @@ jobs:
               json.dump({"nodenet_proposed": [manifests("head", path) for path in paths],
                          "nodenet_proposed_base": [manifests("base", path) for path in in_base]}, sides)
           EOF
+          python3 - "${base:-HEAD}..HEAD" >"$secrets/accept.yml" <<'EOF'
+          import json, re, subprocess, sys
+
+          # The trailers Accept-Loss of these commits name the losses that are intended. They stay text.
+          log = subprocess.run(["git", "log", "--format=%B", sys.argv[1], "--"], capture_output=True).stdout
+          trailers = re.findall(r"(?im)^Accept-Loss:(.*)$", log.decode(errors="replace"))
+          subjects = [text.strip() for trailer in trailers for text in trailer.split(",") if text.strip()]
+          entries = ", ".join("!unsafe " + json.dumps(subject) for subject in subjects)
+          print("nodenet_accept: [" + entries + "]" if subjects else "{}")
+          EOF
           ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-preview -e nodenet_access=none \
-            -e "$NODENET_VARIABLES" -e @.nodenet-job/sides.json
+            -e "$NODENET_VARIABLES" -e @.nodenet-job/sides.json -e "@$secrets/accept.yml"
       - name: Show the preview in the summary
         if: always()
         run: |

@@ -61,6 +61,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0
       - name: Install Ansible and the collection
         run: |
           python3 -m venv .nodenet-ci
@@ -70,6 +71,7 @@ jobs:
       - name: Plan
         env:
           ANSIBLE_INVENTORY: "inventory.yml"
+          NODENET_BEFORE_PUSH: ${{ github.event.before }}
           NODENET_TEST_VAULT_PASSWORD: ${{ secrets.NODENET_TEST_VAULT_PASSWORD }}
           NODENET_VAULT_PASSWORD: ${{ secrets.NODENET_VAULT_PASSWORD }}
           NODENET_SSH_KEY: ${{ secrets.NODENET_SSH_KEY }}
@@ -94,7 +96,19 @@ jobs:
             printenv NODENET_KUBECONFIG >"$secrets/kubeconfig"
             export KUBECONFIG="$secrets/kubeconfig"
           fi
-          ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports
+          before=${NODENET_BEFORE_PUSH:-${CI_COMMIT_BEFORE_SHA:-}}
+          before=$(git rev-parse --quiet --verify "$before^{commit}" 2>/dev/null) || before=HEAD^
+          python3 - "$before..HEAD" >"$secrets/accept.yml" <<'EOF'
+          import json, re, subprocess, sys
+
+          # The trailers Accept-Loss of these commits name the losses that are intended. They stay text.
+          log = subprocess.run(["git", "log", "--format=%B", sys.argv[1], "--"], capture_output=True).stdout
+          trailers = re.findall(r"(?im)^Accept-Loss:(.*)$", log.decode(errors="replace"))
+          subjects = [text.strip() for trailer in trailers for text in trailer.split(",") if text.strip()]
+          entries = ", ".join("!unsafe " + json.dumps(subject) for subject in subjects)
+          print("nodenet_accept: [" + entries + "]" if subjects else "{}")
+          EOF
+          ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports -e "@$secrets/accept.yml"
       - name: Show the plan in the summary
         if: always()
         run: |

@@ -50,6 +50,7 @@ nodenet-plan:
   resource_group: nodenet-cluster
   timeout: 60 minutes
   variables:
+    GIT_DEPTH: "0"
     ANSIBLE_INVENTORY: "inventory.yml"
   before_script:
     - |
@@ -78,7 +79,19 @@ nodenet-plan:
         printenv NODENET_KUBECONFIG >"$secrets/kubeconfig"
         export KUBECONFIG="$secrets/kubeconfig"
       fi
-      ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports
+      before=${NODENET_BEFORE_PUSH:-${CI_COMMIT_BEFORE_SHA:-}}
+      before=$(git rev-parse --quiet --verify "$before^{commit}" 2>/dev/null) || before=HEAD^
+      python3 - "$before..HEAD" >"$secrets/accept.yml" <<'EOF'
+      import json, re, subprocess, sys
+
+      # The trailers Accept-Loss of these commits name the losses that are intended. They stay text.
+      log = subprocess.run(["git", "log", "--format=%B", sys.argv[1], "--"], capture_output=True).stdout
+      trailers = re.findall(r"(?im)^Accept-Loss:(.*)$", log.decode(errors="replace"))
+      subjects = [text.strip() for trailer in trailers for text in trailer.split(",") if text.strip()]
+      entries = ", ".join("!unsafe " + json.dumps(subject) for subject in subjects)
+      print("nodenet_accept: [" + entries + "]" if subjects else "{}")
+      EOF
+      ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports -e "@$secrets/accept.yml"
   after_script:
     - if [ -f nodenet-reports/plan.md ]; then cat nodenet-reports/plan.md; fi
   artifacts:

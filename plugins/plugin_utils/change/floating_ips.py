@@ -6,14 +6,15 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from ipaddress import ip_address, ip_network
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ...module_utils.felix.address_names import FLOATING_IPS
 from ...module_utils.trace.compare.losses import Failure
 from ...module_utils.trace.compare.surroundings import PodPlace
+from ..common.cluster.known_pods import noted_pod_addresses
 from ..common.report.host_ranges import compact_hosts
 from ..common.report.traffic import Change
 from .evidence import HostEvidence
@@ -122,6 +123,20 @@ class FleetFloatingIP:
             if matching and host not in self.unchecked:
                 gateways[host] = {gateway for length, gateway in matching if length == max(matching)[0]}
         return gateways
+
+
+def places_by_objects(places: Mapping[str, str], host: str, sent: Iterable[Mapping[str, Any]]) -> dict[str, str]:
+    """Return ``pods`` of an outlook, with what the Pods show where routes do not. ``sent``: the modules' options."""
+    result = dict(places)
+    for options in sent:
+        pods = noted_pod_addresses(str(options.get("cluster_sha256")))
+        names = {host, options.get("node_name") or host, *(options.get("node_candidates") or ())}
+        for address in (address for address, place in places.items() if place == PodPlace.UNKNOWN):
+            if pods.lacks(address):
+                result[address] = PodPlace.ABSENT.value
+            elif pods.nodes.get(address) in names:
+                result[address] = PodPlace.HERE.value
+    return result
 
 
 def fleet_floating_ips(hosts: Mapping[str, HostEvidence], failed: Collection[str]) -> list[FleetFloatingIP]:

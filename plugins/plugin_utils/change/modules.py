@@ -124,7 +124,12 @@ class NodeModules:
         # Alone, kube-proxy's rules change no entry, and their effects are known.
         runs = [{"module": name, "options": _for_outlook(self.sent[name])}
                 for name in changing if compares_all or changing != [KUBE_PROXY]]
-        return self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
+        outlook = self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
+        if outlook.get("pods"):
+            from .floating_ips import places_by_objects
+
+            outlook["pods"] = places_by_objects(outlook["pods"], self._host, self.sent.values())
+        return outlook
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Return the result of a command of ``commands/plan_commands.py``."""

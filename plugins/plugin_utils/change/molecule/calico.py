@@ -122,6 +122,10 @@ class CalicoChecks:
 
     def _floating_ip(self, external: str, network: Network, checks: Checks) -> None:
         node, internal = self._node, self._floating_ips()[external]
+        # The scenario would create a pod with any address, and so hide a typo.
+        if (reason := self._why_no_pod_has(internal)) and not checks.settings.skips(external):
+            raise ScenarioError(f"{node.host}: the floating IP {external} leads to {internal}, but {reason}. Correct "
+                                f"the address, renew the export, or add {external} to the setting skip")
         network.add_endpoint(internal, PORT, node.name)
         if network.places[internal][0] != node.name:
             checks.left_out["floating IPs on nodes that do not have their pod"].add(f"{external} on {node.host}")
@@ -130,6 +134,19 @@ class CalicoChecks:
         for protocol in ("tcp", "udp"):
             checks.add(node, "floating IP", external, (GATEWAY, CLIENT), f"{protocol} {external} {PORT}",
                        {"source": source, "replies_from": [f"{internal} {PORT}"], "client_addresses": [source]})
+
+    def _why_no_pod_has(self, address: str) -> str:
+        """Return how the export shows that no pod has an address; empty if it does not."""
+        known = self._export.pods.addresses
+        if address in known.nodes:
+            return ""
+        if known.are_all:
+            return "no Pod of the export has that address"
+        pools = [pool for pool in self.pools() if family(pool) == family(address)]
+        of_nodes = [cidr for item in self._export.kinds["Node"] for cidr in value(item, "spec", "podCIDRs") or ()]
+        if pools and self._export.kinds["IPPool"] and not is_in(address, [*pools, *of_nodes]):
+            return "that address is in no IP pool"
+        return ""
 
     def _ranges(self) -> list[str]:
         variables = self._node.variables

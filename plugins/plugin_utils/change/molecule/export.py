@@ -15,6 +15,8 @@ from ipaddress import ip_address
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
 
+from ...common.cluster.known_pods import KnownPods
+
 Item = dict[str, Any]
 _T = TypeVar("_T")
 
@@ -71,6 +73,7 @@ class Export:
         self.kinds: dict[str, list[Item]] = defaultdict(list)
         for item in items:
             self.kinds[value(item, "kind")].append(item)
+        self.pods = KnownPods(list(chain.from_iterable(self.kinds.values())))
         self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)
         for item in self.kinds["EndpointSlice"]:
             service = value(item, "metadata", "labels", "kubernetes.io/service-name")

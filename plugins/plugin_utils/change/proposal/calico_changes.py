@@ -16,10 +16,11 @@ from ....module_utils.felix.service_loops.objects import CIDR_LISTS, IGNORED, Se
 from ....module_utils.messages import join_first
 from ....module_utils.trace.model.ranges import Ranges, intersect, subtract, union
 from ....module_utils.trace.model.values import network_ranges
+from ...common.cluster.known_pods import KnownPods
 from .field_changes import FieldChange, describe_fields, field_changes
 from .harmless import EVALUATED_FIELDS, is_harmless_field
 from .manifests import Edit
-from .objects import ApiObject, key_of, spec_of
+from .objects import ApiObject, spec_of
 from .other_kinds import TUNNEL_FIELDS
 from .remarks import Remark, RemarkLevel, unknown_remark
 
@@ -30,13 +31,14 @@ _POOL_DEFAULTS = {
 #: In a new object, these fields only say what it applies to.
 _OF_NEW_OBJECTS = ("spec.nodeSelector", "spec.blockSize", "spec.disabled", "spec.allowedUses", "metadata.labels.")
 _MAX_RANGES = 3
+_LOST_TUNNEL = "the tunnel ends and no BGP is configured, so its pods lose the other nodes"
 
 
 class CalicoChanges:
     """Judges Calico's objects. The arguments are the cluster's objects without and with all manifests."""
 
     def __init__(self, before: Sequence[Any], after: Sequence[Any]) -> None:
-        self._before, self._after = before, after
+        self._before, self._after, self._pods = before, after, KnownPods(before)
 
     def remarks(self, edit: Edit) -> Iterator[Remark]:
         """Yield the remarks about one evaluated object."""
@@ -63,11 +65,12 @@ class CalicoChanges:
             yield from _unknown(edit, others)
         elif edit.new is None:
             yield from self._of_deleted_pool(edit)
-        elif loss := self._lost_tunnel(edit.old):
-            yield _loss(edit, describe_fields(of_tunnel, with_values=True), loss)
+        elif loses_tunnel := self._loses_tunnel(edit.old):
+            yield _loss(edit, describe_fields(of_tunnel, with_values=True), _LOST_TUNNEL)
             yield from _unknown(edit, others)
         else:
-            yield from _unknown(edit, [*of_tunnel, *others], "routes between nodes change" if of_tunnel else "")
+            for remark in _unknown(edit, [*of_tunnel, *others], "routes between nodes change" if of_tunnel else ""):
+                yield remark._replace(lacks_input=loses_tunnel is None)
 
     def _of_new_pool(self, edit: Edit) -> Iterator[Remark]:
         spec = spec_of(edit.new)
@@ -88,21 +91,25 @@ class CalicoChanges:
         has_pods = self._has_pods(edit.old, uncovered)
         if has_pods:
             yield _loss(edit, "deleted while it has pods", "its routes are removed, so these pods lose the other nodes")
-        elif loss := self._lost_tunnel(edit.old):
-            yield _loss(edit, "deleted", loss)
+        elif loses_tunnel := self._loses_tunnel(edit.old):
+            yield _loss(edit, "deleted", _LOST_TUNNEL)
         elif uncovered and has_pods is None:
-            yield unknown_remark(edit.key, edit.file, "deleted", "if it has pods, they lose the other nodes")
+            remark = unknown_remark(edit.key, edit.file, "deleted", "if it has pods, they lose the other nodes")
+            yield remark._replace(lacks_input=True)
         elif any(_tunnel(pool) != _tunnel(edit.old) for pool in successors):
-            yield unknown_remark(edit.key, edit.file, "deleted", "the pool that replaces it has another encapsulation")
+            reason = "the pool that replaces it has another encapsulation"
+            yield unknown_remark(edit.key, edit.file, "deleted", reason)._replace(lacks_input=loses_tunnel is None)
         elif "LoadBalancer" in (spec_of(edit.old).get("allowedUses") or ()):
             yield unknown_remark(edit.key, edit.file, "deleted", "load balancers can have their addresses from it")
 
-    def _lost_tunnel(self, pool: ApiObject | None) -> str:
-        """Return what happens if pods of a present pool are left with neither a tunnel nor BGP; otherwise nothing."""
-        plain = union(_addresses(other) for other in self._pools_over(pool) if not _tunnel(other))
-        if _tunnel(pool) and not self._has_bgp and self._has_pods(pool, intersect(plain, _addresses(pool))):
-            return "the tunnel ends and no BGP is configured, so its pods lose the other nodes"
-        return ""
+    def _loses_tunnel(self, pool: ApiObject | None) -> bool | None:
+        """Return whether pods of a pool are left with neither a tunnel nor BGP; None if the objects do not tell."""
+        plain = intersect(union(_addresses(other) for other in self._pools_over(pool) if not _tunnel(other)),
+                          _addresses(pool))
+        if not _tunnel(pool) or not plain or self._has_bgp:
+            return False
+        has_pods = self._has_pods(pool, plain)
+        return None if has_pods and self._has_bgp is None else has_pods
 
     def _pools_over(self, pool: ApiObject | None) -> list[ApiObject]:
         """Return the proposed pools that have addresses of a present one."""
@@ -110,21 +117,23 @@ class CalicoChanges:
 
     def _has_pods(self, pool: ApiObject | None, addresses: Ranges) -> bool | None:
         """Return whether pods have some of these addresses of a pool; None if the objects do not tell."""
-        has_pods = "Pod" in kinds_read(self._before)
-        texts = _pod_addresses(self._before) if has_pods else _signs_of_pods(self._before)
-        if any(intersect(_ranges(text), addresses) for text in texts if (":" in str(text)) == _is_ipv6(pool)):
+        texts = list(self._pods.addresses.nodes)
+        if not self._pods.are_all:
+            texts += (str(spec_of(block).get("cidr")) for block in _of_kind(self._before, "BlockAffinity"))
+        if any(intersect(_ranges(text), addresses) for text in texts if (":" in text) == _is_ipv6(pool)):
             return True
-        return False if has_pods else None
+        return False if self._pods.are_all else None
 
     @cached_property
-    def _has_bgp(self) -> bool:
-        """Whether the objects say that nodes may exchange routes. The default mesh needs BIRD."""
+    def _has_bgp(self) -> bool | None:
+        """Whether nodes may exchange routes; None if that depends on unread BGPPeers. The default mesh needs BIRD."""
         mesh = [spec_of(item).get("nodeToNodeMeshEnabled") for item in _of_kind(self._after, "BGPConfiguration")
                 if value_at(item, "metadata", "name") == "default"]
         has_bird = any("bgp" in str(spec_of(item).get("clusterType")).split(",")
                        for item in _of_kind(self._after, "ClusterInformation"))
-        may_have_sessions = False not in mesh or "BGPPeer" not in kinds_read(self._after)
-        return bool(_of_kind(self._after, "BGPPeer")) or True in mesh or (has_bird and may_have_sessions)
+        if _of_kind(self._after, "BGPPeer") or True in mesh or (has_bird and False not in mesh):
+            return True
+        return None if has_bird and "BGPPeer" not in kinds_read(self._after) else False
 
 
 def _open_fields(edit: Edit) -> list[FieldChange]:
@@ -196,20 +205,3 @@ def _ranges(text: object) -> Ranges:
     with suppress(ValueError):
         return network_ranges(str(text))
     return ()
-
-
-def _pod_addresses(items: Sequence[Any]) -> Iterator[object]:
-    for pod in items:
-        key = key_of(pod)
-        if key and key.kind == "Pod" and not spec_of(pod).get("hostNetwork") and value_at(
-                pod, "status", "phase") not in ("Succeeded", "Failed"):
-            yield value_at(pod, "status", "podIP")
-            yield from (entry.get("ip") for entry in mappings_among(value_at(pod, "status", "podIPs")))
-
-
-def _signs_of_pods(items: Sequence[Any]) -> Iterator[object]:
-    """Yield the addresses of endpoints, and the blocks that nodes have taken."""
-    yield from (spec_of(item).get("cidr") for item in _of_kind(items, "BlockAffinity"))
-    for item in mappings_among(list(items)):
-        for endpoint in mappings_among(item.get("endpoints")):
-            yield from endpoint.get("addresses") or ()

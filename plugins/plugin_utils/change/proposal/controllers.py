@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from ...common.cluster.known_pods import KnownPods
 from .endpoints import pod_addresses
 from .manifests import Edit, Manifest
 from .mirroring import check_endpoints, is_endpoints, mirrored_slices
@@ -31,11 +32,11 @@ class Effect(NamedTuple):
 
 
 class Controllers:
-    """Updates the Pods and slices in a store. ``has_pods``: Pods were read, even if there are none."""
+    """Updates the Pods and slices in a store."""
 
-    def __init__(self, store: ObjectStore, has_pods: bool, remarks: list[Remark], notes: list[str]) -> None:
+    def __init__(self, store: ObjectStore, known_pods: KnownPods, remarks: list[Remark], notes: list[str]) -> None:
         self._store, self._remarks = store, remarks
-        self.slices, self.new_pods = SliceController(store, has_pods, notes), NewPods(store, notes)
+        self.slices, self.new_pods = SliceController(store, known_pods, notes), NewPods(store, notes)
         self._workloads = WorkloadController(store, self.slices, self.new_pods, remarks, notes)
 
     def run(self, edits: Sequence[Edit], unchanged: Sequence[Manifest], applied: dict[ObjectKey, str],

@@ -14,6 +14,7 @@ from ....module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
 from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ....module_utils.cluster.kinds import CALICO_KINDS, kinds_read, markers
 from ....module_utils.cluster.lenient import mapping_in, value_at
+from ...common.cluster.known_pods import KnownPods
 from .allocation import Allocator
 from .apply import claimed_values, content_of, kept_fields, requested_objects
 from .controllers import Controllers
@@ -112,7 +113,7 @@ class _Proposer:
         self._notes = list(manifests.notes)
         self._edits = list(manifests.others)
         self._remarks = [*manifests.remarks, *source_remarks(manifests, self._store)]
-        self._controllers = Controllers(self._store, "Pod" in self._kinds_read, self._remarks, self._notes)
+        self._controllers = Controllers(self._store, KnownPods(items), self._remarks, self._notes)
         self._changes: list[ProposedChange] = []
         #: The file that has applied each object.
         self._files: dict[ObjectKey, str] = {}

@@ -11,6 +11,7 @@ from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mappings_among, value_at
+from ...common.cluster.known_pods import KnownPods
 from .endpoints import (
     MANAGED_BY,
     MIRRORING_CONTROLLER,
@@ -32,10 +33,10 @@ _Texts = tuple[str, ...]
 
 
 class SliceController:
-    """Updates the slices in a store. ``has_pods``: Pods were read, even if there are none."""
+    """Updates the slices in a store."""
 
-    def __init__(self, store: ObjectStore, has_pods: bool, notes: list[str]) -> None:
-        self._store, self._has_pods, self._notes = store, has_pods, notes
+    def __init__(self, store: ObjectStore, known_pods: KnownPods, notes: list[str]) -> None:
+        self._store, self._known_pods, self._notes = store, known_pods, notes
         #: Replacements for the objects before the change. Slices and Pods are read at different times, so where the
         #: new slices come from the Pods, the old ones must come from the same Pods.
         self.baseline: dict[ObjectKey, ApiObject | None] = {}
@@ -51,10 +52,8 @@ class SliceController:
                 for service in by_values.get(tuple(str(labels[name]) for name in names), ())]
 
     def has_pods(self, namespace: str) -> bool:
-        """Return whether the input has the Pods of a namespace. A snapshot has only a part of a few Pods."""
-        if pods := self.old_pods.in_namespace(namespace):
-            return any(labels_of(pod) or "containers" in spec_of(pod) for pod in pods)
-        return self._has_pods and namespace not in self._namespaces_with_endpoints
+        """Return whether the input has the Pods of a namespace."""
+        return self._known_pods.has_all_in(namespace)
 
     def selected_pods(self, key: ObjectKey, source: EndpointSource) -> list[ApiObject]:
         """Return the final Pods of a Service. Those of a Job cannot replace the others, because they end."""
@@ -145,11 +144,6 @@ class SliceController:
     def _slices(self) -> dict[ObjectKey, dict[ObjectKey, ApiObject]]:
         """The cluster's slices by Service."""
         return slices_by_service(self._store.original("EndpointSlice"))
-
-    @cached_property
-    def _namespaces_with_endpoints(self) -> set[str]:
-        return {key.namespace for key, item in self._store.original("EndpointSlice").items()
-                if item.get("endpoints") and labels_of(item).get(MANAGED_BY) == SLICE_CONTROLLER}
 
     @cached_property
     def _selectors(self) -> dict[str, dict[_Texts, dict[_Texts, list[ObjectKey]]]]:

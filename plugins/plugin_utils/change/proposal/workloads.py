@@ -85,7 +85,7 @@ class WorkloadController:
             return None
         if not (old and new and old.outline == new.outline):
             if not self._slices.has_pods(edit.key.namespace):
-                self._unknown(edit, "the cluster's objects lack the Pods", f". {EXPORT_PODS}")
+                self._unknown(edit, "the cluster's objects lack the Pods", f". {EXPORT_PODS}", lacks_input=True)
                 return None
             if not pods and (stray := self._stray_pod(edit.key.namespace, old, new)):
                 self._unknown(edit, f"it is unknown whether it owns {stray.title}")
@@ -147,9 +147,9 @@ class WorkloadController:
         services = self._slices.services_selecting(namespace, workload.labels)
         return {node for service in services for node in self._vacated[service]}
 
-    def _unknown(self, edit: Edit, text: str, advice: str = "") -> None:
+    def _unknown(self, edit: Edit, text: str, advice: str = "", lacks_input: bool = False) -> None:
         self._remarks.append(Remark(RemarkLevel.UNKNOWN, text, f"the endpoints of its Services are unknown{advice}",
-                                    edit.key, edit.file))
+                                    edit.key, edit.file, lacks_input=lacks_input))
 
     @cached_property
     def _ownership(self) -> Ownership:

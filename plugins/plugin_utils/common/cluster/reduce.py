@@ -24,6 +24,7 @@ from ....module_utils.messages import one_line
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..vault import decrypted_path
 from .file import no_garbage_collection
+from .known_pods import note_pod_addresses
 from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
 from .sources import find_files, load_cluster
 from .yaml_documents import parse_yaml
@@ -97,4 +98,5 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     write_private(target, data)
     sha256 = hashlib.sha256(data).hexdigest()
     write_pod_names(target + _NAMES, pod_names(items), sha256)
+    note_pod_addresses(sha256, items)
     return sha256

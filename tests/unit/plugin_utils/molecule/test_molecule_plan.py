@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.sett
     Settings,
     read_settings,
 )
+from support.proposals import running_pod
 from support.user_repository import exported_items
 
 ITEMS = exported_items()
@@ -195,3 +196,18 @@ def test_wrong_settings_are_named(tmp_path, text, message):
     (tmp_path / "settings.yml").write_text(text)
     with pytest.raises(ScenarioError, match=message):
         read_settings(tmp_path / "settings.yml", tmp_path)
+
+
+@pytest.mark.parametrize(("internal", "has_all_pods", "reason"), [
+    ("10.244.1.111", True, "no Pod of the export has that address"), ("10.224.1.11", False, "is in no IP pool"),
+    ("10.244.1.111", False, ""), ("10.244.1.77", True, "")])
+def test_a_floating_ip_needs_a_pod_as_far_as_the_export_tells(internal, has_all_pods, reason):
+    items = [item for item in ITEMS if item["kind"] != "Pod"]
+    namespaces = {item["metadata"].get("namespace") or "default" for item in items} if has_all_pods else ()
+    items += [running_pod("pod", "app", "10.244.1.77", "node-1", namespace=namespace) for namespace in namespaces]
+    variables = {**CALICO, "calico_nat_floating_ip_mappings": [{"external": "198.51.100.11", "internal": internal}]}
+    if reason:
+        with pytest.raises(ScenarioError, match=f"198.51.100.11 leads to {internal}, but .*{reason}"):
+            plan_of(variables, items)
+    plan = plan_of(variables, items, skip=["198.51.100.11"] if reason else [])
+    assert any(check.subject == "198.51.100.11" for check in plan.checks.all) != bool(reason)
