@@ -63,6 +63,8 @@ class HostRecord:
 
     host: str
     stage: ReviewStage = ReviewStage.NONE
+    #: The names of the reviews that the host has begun. The last is the current one.
+    reviews: list[str] = field(default_factory=list)
     #: The steps that the look expects, in their order.
     steps: list[str] = field(default_factory=list)
     #: By step. A write replaces all of them.
@@ -83,6 +85,16 @@ class HostRecord:
         record.stage = ReviewStage(record.stage)
         record.results = {step: StepResult(*result) for step, result in record.results.items()}
         return record
+
+    @property
+    def review(self) -> str:
+        """The name of the current review; empty if there is none."""
+        return self.reviews[-1] if self.reviews else ""
+
+    def begin_review(self, prefix: str) -> None:
+        """Begin the next review of a role in a play. It has the same name on the hosts of all batches."""
+        self.stage = ReviewStage.OPEN
+        self.reviews.append(f"{prefix}-{sum(name.startswith(prefix) for name in self.reviews)}")
 
     def save(self) -> None:
         """Store the record for the later tasks."""

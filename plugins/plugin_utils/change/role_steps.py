@@ -29,9 +29,9 @@ class RoleSteps:
     def __init__(self, action: Any, variables: Variables, record: HostRecord) -> None:
         """``action``: the plugin of the task."""
         self._task, self._record = action._task, record
-        self._role = "node" if variables.get("nodenet_node_options") else Path(variables.get("role_path")).name
+        self.name = "node" if variables.get("nodenet_node_options") else Path(variables.get("role_path")).name
         self.variables = variables.of_values({**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True,
-                                              "nodenet_node_options": self._role == "node"})
+                                              "nodenet_node_options": self.name == "node"})
         self.steps = HostSteps(action, self.variables, record, self.options)
 
     @property
@@ -41,11 +41,11 @@ class RoleSteps:
 
     def expected_steps(self) -> list[str]:
         """Return the steps that variables and tags select. If a variable is invalid, its task reports that."""
-        own = {"node": MODULE_ORDER, "kube_nat": (KUBE_PROXY,), "calico_nat": CALICO_MODULES}[self._role]
+        own = {"node": MODULE_ORDER, "kube_nat": (KUBE_PROXY,), "calico_nat": CALICO_MODULES}[self.name]
         try:
             modules = [module for module in own if self._has_tag("kube_nat" if module == KUBE_PROXY else "calico_nat")
                        and is_switched_on(module, self.variables)]
-            if self._role != "node":
+            if self.name != "node":
                 return modules
             is_whole = self.variables.is_on("node_rules_follow")
             return steps_of_node(self.variables, modules, prepares=is_whole and self._has_tag("prerequisites"),

@@ -15,7 +15,8 @@ from ..common.report.diff import IS_SUMMARISED
 from ..common.report.results import error_of
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
 from .host_record import HostRecord, ReviewStage
-from .role_review import comparison_marker
+from .play_review import PlayReview
+from .role_review import warn_about_partial_review
 from .role_steps import RoleSteps
 
 
@@ -24,7 +25,9 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     module, host = action._task.action.rpartition(".")[2], str(variables.raw["inventory_hostname"])
     is_check, is_removal = bool(action._task.check_mode), bool(variables.raw.get("fleet_removes"))
     # A removal has no review, and must not continue one that has failed.
-    record = HostRecord(host) if is_removal else HostRecord.read(host)
+    record = HostRecord.read(host)
+    if is_removal:
+        record.stage = ReviewStage.NONE
     if record.stage in (ReviewStage.NONE, ReviewStage.REPORTED):
         record.steps, record.results = [], {}
     role = RoleSteps(action, variables, record)
@@ -38,6 +41,8 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         return variables.with_values({STORED_BEFORE: stored})
 
     def run_module(options: Options) -> dict[str, Any]:
+        if record.stage == ReviewStage.NONE and not (is_check or is_removal) and role.refuses_losses:
+            warn_about_partial_review(role.name, host, '--start-at-task, or tags that skip "Look at the node"')
         result = role.steps.with_of_ansible(role.steps.result(module, role.adjusted(module, options), is_check).result)
         if is_reviewed:
             _add_to_review(record, module, result)
@@ -64,7 +69,7 @@ def _add_to_review(record: HostRecord, module: str, result: dict[str, Any]) -> N
     if result.get("failed"):
         record.error = f"{module}: {error_of(result)}"
     elif result.get("changed"):
-        comparison_marker().touch()
+        PlayReview(record.review).marker.touch()
     # A module knows only the old rules of the others, and nothing of other nodes.
     if [step for step in record.steps if step in MODULE_ORDER] != [KUBE_PROXY]:
         result[IS_SUMMARISED] = True

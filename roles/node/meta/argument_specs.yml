@@ -165,6 +165,14 @@ argument_specs:
       node_accept: *node_accept
       node_guard: *node_guard
       node_expect_plans: *node_expect_plans
+  review:
+    short_description: Judge the changes of all hosts, and write nothing
+    description:
+      - Prints the summary of a plan, and fails all hosts if a loss is refused. It reads the variables of the entry point
+        C(main).
+      - Use it in a first play without C(serial). A later play with batches then knows the changes of all hosts.
+    author:
+      - The metal.nodenet authors
   remove:
     short_description: Remove everything that the collection has created on the node
     description:

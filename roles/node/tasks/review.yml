@@ -1,19 +1,10 @@
 ---
-- name: Review the changes of all hosts
-  tags: [nodenet, always]
+# Judges the changes of all hosts, and writes nothing. A play with batches follows a play with these tasks.
+- name: Review all hosts
+  check_mode: true
   block:
-    - name: Determine the joint effect of the modules
-      metal.nodenet.change_step:
-        step: join_modules
+    - name: Begin the review
+      ansible.builtin.import_tasks: begin_review.yml
 
-    # Without run_once, which would skip all hosts if a condition around the role is false for the first.
-    - name: Summarise the changes
-      metal.nodenet.change_step:
-        step: summarise
-      register: node_review_ended
-
-    # Ansible ignores the statistics of a task that fails.
-    - name: Refuse losses
-      ansible.builtin.fail:
-        msg: "{{ node_review_ended.refusal }}"
-      when: node_review_ended.refusal | default('') is truthy
+    - name: End the review
+      ansible.builtin.import_tasks: end_review.yml

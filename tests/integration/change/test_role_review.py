@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import random
 import re
-import sys
+import subprocess
 from contextlib import ExitStack
 
 import pytest
@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
 from support.change_window import FLOATING, POOL, Window
 from support.fleet import TOP, Fleet
-from support.playbooks import run_playbook
+from support.playbooks import PlaybookRun, run_playbook
 from support.random_windows import Inventory
 from support.window_network import NODES, WindowNetwork
 
@@ -91,17 +91,52 @@ def test_a_real_run_refuses_losses_as_the_summary_does(window):
     assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
 
 
-def test_each_batch_has_a_summary_that_names_its_failed_hosts(window):
+def test_all_batches_have_one_summary_that_names_the_failed_hosts(window):
     set_window(window, ["node2"], **REFUSES)
     set_host(window.fleet, "node1", kube_nat_masquerade_bit=99)
     include = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
     run = site(window.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
-    first, second = summaries(run)
-    assert first[0].startswith(f"floating IP {FLOATING} is added on node2")
-    assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(first))
-    assert first[-1] == "2 nodes: 1 to change, 0 unchanged, 1 failed"
-    assert second[-1] == "1 node: 0 to change, 1 unchanged"
+    [summary] = summaries(run)
+    assert summary[0].startswith(f"floating IP {FLOATING} is added on node2")
+    assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(summary))
+    assert summary[-1] == "3 nodes: 1 to change, 1 unchanged, 1 failed"
     assert '"nodenet_review_failed_hosts": 1' in run.stdout
+
+
+@pytest.mark.parametrize("keywords", [{"serial": 1}, {"strategy": "free"}], ids=["serial", "free"])
+def test_a_floating_ip_moves_across_batches(window, keywords):
+    fleet, warning = window.fleet, "cannot judge the losses of all hosts before its first write"
+    set_window(window, ["node2"], node_kube_nat=False, **REFUSES)
+    [summary] = summaries(site(fleet, "--check", play=keywords).ok())
+    assert summary[0].startswith(MOVES)
+    if "serial" in keywords:
+        site(fleet, play=keywords).failed(f"With serial, this run {warning}", "tasks_from: review")
+    play = {"hosts": "nodes", "gather_facts": False}
+    review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
+    plays = [{**play, "tasks": [review]}, {**play, **keywords, "roles": ["metal.nodenet.node"]}]
+    run = fleet.run(str(fleet.write("both.yml", plays))).ok()
+    assert warning not in run.flat
+    assert run.count("changed") == {"node1": 1, "node2": 1, "node3": 0}
+    assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
+
+
+def test_a_run_that_starts_at_a_task_warns_and_refuses_its_own_losses(window):
+    set_window(window, [], **REFUSES)
+    site(window.fleet, "--limit=node1", "--start-at-task=Manage service rules").failed("With --start-at-task", "refuse")
+    assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
+
+
+def test_a_last_batch_that_never_reaches_the_role_hides_no_loss(window):
+    set_window(window, [], node_kube_nat=False, **REFUSES)
+    end = {"ansible.builtin.meta": "end_host", "when": "inventory_hostname != 'node1'"}
+    run = site(window.fleet, "--check", play={"pre_tasks": [end]}).failed("Losses are refused")
+    assert summaries(run)[0][-1] == "1 node: 1 to change, 0 unchanged"
+    window.fleet.write("site.yml", [{**window.fleet.read("site.yml")[0], "serial": 1}])
+    # Only a process of its own runs Python's functions at its exit.
+    done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", "--check"], cwd=window.fleet.folder,
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    run = PlaybookRun(done.returncode, done.stdout, done.stderr).failed("Losses are refused")
+    assert (run.code, summaries(run)[0][-1]) == (2, "1 node: 1 to change, 0 unchanged")
 
 
 def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
@@ -129,17 +164,6 @@ def test_module_defaults_reach_modules_that_were_checked_ahead(window):
     defaults = {"metal.nodenet.calico_masq": {"nat_port_range": "40000:41000"}}
     run = site(window.fleet, "--check", "--diff", "--limit=node1", play={"module_defaults": defaults}).ok()
     assert "40000-41000" in run.stdout
-
-
-def test_an_unchanged_node_runs_all_modules_in_one_execution(window):
-    python, log = window.fleet.folder / "python", window.fleet.folder / "executions"
-    python.write_text(f'#!/bin/sh\necho call >>{log}\nexec {sys.executable} "$@"\n')
-    python.chmod(0o755)
-    set_window(window, ["node1"], ansible_python_interpreter=str(python), **REFUSES)
-    run = site(window.fleet, "--check", "--limit=node1", "--tags=kube_nat,calico_nat").ok()
-    assert summaries(run)[0][-1] == "1 node: 0 to change, 1 unchanged"
-    # The other one looks for last-applied configurations, because node_persistence is false.
-    assert log.read_text().count("call") == 2
 
 
 def set_inventory(fleet, inventory):

@@ -17,6 +17,8 @@ ROUNDS = int(os.environ.get("NODENET_ROLE_ROUNDS", "4"))
 RESULTS = {"kube_nat_chains": "kube_nat_result", "calico_masq": "calico_nat_masq_result",
            "floating_ip": "calico_nat_floating_ip_result", "service_loop_block": "calico_nat_service_loop_block_result",
            "calico_host_ips": "calico_nat_host_ips_result"}
+#: The link-local addresses of the two nodes differ.
+ADDRESSES = [{"address": "192.0.2.11", "interface": "eth0"}]
 #: Python logs each start. The file "between" is a command of another program, which runs before the second start.
 PYTHON = """#!/bin/sh
 cd {folder}
@@ -96,7 +98,7 @@ def plays(values):
              "calico_masq": {"pools": values["pools"], "dataplane": "iptables"},
              "floating_ip": {"mappings": values["mappings"], "dataplane": "iptables"},
              "service_loop_block": {"cidrs": values["cidrs"], "dataplane": "iptables"},
-             "calico_host_ips": {"dataplane": "iptables", "addresses": [{"address": "192.0.2.11", "interface": "eth0"}]}}
+             "calico_host_ips": {"dataplane": "iptables", "addresses": ADDRESSES}}
     save = {"ansible.builtin.copy": {"dest": "{{ playbook_dir }}/{{ inventory_hostname }}.json",
                                      "content": f"{{{{ [{', '.join(RESULTS.values())}] | to_json }}}}"},
             "delegate_to": "localhost", "check_mode": False, "diff": False,
@@ -106,7 +108,7 @@ def plays(values):
                 "kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
                 "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
                 "calico_nat_service_loop_block_cidrs": values["cidrs"],
-                "calico_nat_host_ips_addresses": [{"address": "192.0.2.11", "interface": "eth0"}]}},
+                "calico_nat_host_ips_addresses": ADDRESSES}},
             {"hosts": "tasks", "gather_facts": False, "module_defaults": {"group/metal.nodenet.nodenet": shared},
              "tasks": [*({f"metal.nodenet.{module}": options, "register": RESULTS[module]}
                          for module, options in tasks.items()), save]}]

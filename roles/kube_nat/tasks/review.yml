@@ -1,0 +1,3 @@
+---
+- name: Review all hosts
+  ansible.builtin.import_tasks: ../../node/tasks/review.yml

@@ -1,0 +1,19 @@
+---
+- name: Review the changes of all hosts
+  tags: [nodenet, always]
+  block:
+    - name: Determine the joint effect of the modules
+      metal.nodenet.change_step:
+        step: join_modules
+
+    # Without run_once, which would skip all hosts if a condition around the role is false for the first.
+    - name: Summarise the changes
+      metal.nodenet.change_step:
+        step: summarise
+      register: node_review_ended
+
+    # Ansible ignores the statistics of a task that fails.
+    - name: Refuse losses
+      ansible.builtin.fail:
+        msg: "{{ node_review_ended.refusal }}"
+      when: node_review_ended.refusal | default('') is truthy
