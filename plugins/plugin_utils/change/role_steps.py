@@ -9,8 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleError
+from ansible.module_utils.common.validation import check_type_list
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.trace.compare.effects import LOSSES
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.selection.tags import TagOptions
 from ..common.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
@@ -58,7 +60,7 @@ class RoleSteps:
         return self.adjusted(module, task_options(module, self._module_defaults(module), variables))
 
     def adjusted(self, module: str, options: Options) -> Options:
-        """Return the options of a module, without the refusal of losses if a summary decides that."""
+        """Return the options of a module, which refuses losses itself unless a summary decides that."""
         record = self._record
         is_foreseen = not self._task.action.endswith(module)
         if record.stage == ReviewStage.OPEN:
@@ -67,6 +69,10 @@ class RoleSteps:
             is_judged = record.stage == ReviewStage.APPROVED and module in record.reviewed
         if is_judged and self.refuses_losses:
             accept_losses(options)
+        elif not (self._task.check_mode or self.variables.raw.get("fleet_removes")) and self.refuses_losses:
+            # No summary has judged this module, and the variable that refuses losses may not be its own.
+            refused = check_type_list(options.values.get("refuse") or [])
+            options.values["refuse"] = list(dict.fromkeys([*refused, LOSSES]))
         return options
 
     def _has_tag(self, tag: str) -> bool:

@@ -121,7 +121,7 @@ def test_a_floating_ip_moves_across_batches(window, keywords):
 
 
 def test_a_run_that_starts_at_a_task_warns_and_refuses_its_own_losses(window):
-    set_window(window, [], **REFUSES)
+    set_window(window, [], kube_nat_refuse=["losses"])
     site(window.fleet, "--limit=node1", "--start-at-task=Manage service rules").failed("With --start-at-task", "refuse")
     assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
 

@@ -7,17 +7,21 @@ from __future__ import annotations
 
 import ast
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
-#: The timer starts the agent often, and most runs only look for the marker rules. These imports precede any write.
-#: An audit writes nothing.
-_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "module_utils/commands/cli.py",
-                   "module_utils/agent/healing/heal.py", "module_utils/agent/healing/markers.py"}
+#: The borders at which a run loads only the code that it needs. On a node, that code is in memory.
+_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py", *(
+    f"module_utils/{path}.py" for path in (
+        "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
+        "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
+        "trace/evaluate/rule_set"))}
 
 
-def test_imports_are_relative_and_not_in_functions():
-    """Packed code has only relative imports. A late import could fail between a write and its undo."""
+def test_imports_are_relative_and_rarely_in_functions():
+    """The package has another name in the archive of the code. Late imports hide dependencies, so they are few."""
     late = set()
     for path in _PLUGINS.rglob("*.py"):
         source = path.read_text(encoding="utf-8")
@@ -30,3 +34,12 @@ def test_imports_are_relative_and_not_in_functions():
             if isinstance(node, ast.FunctionDef) and any(getattr(inner, "level", 0) for inner in ast.walk(node)):
                 late.add(str(path.relative_to(_PLUGINS)))
     assert late == _IMPORTING_LATE
+
+
+def test_a_module_loads_no_comparison_of_traffic_and_no_reader_of_saved_nodes():
+    script = ("import sys, ansible_collections.metal.nodenet.plugins.modules.floating_ip\n"
+              "print(*(name.partition('.module_utils.')[2] for name in sys.modules if '.nodenet.' in name))")
+    loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
+    assert "felix.floating_ips.module" in loaded
+    large = ("trace.compare.rows", "trace.parse", "node_state.from_files", "reconcile.additions.plan", "kube_proxy")
+    assert [name for name in loaded if name.startswith(large)] == []

@@ -75,7 +75,8 @@ def _reachable(folder: Path) -> dict[Path, set[Path]]:
     graph, waiting = {}, set(folder.rglob("*.py"))
     while waiting:
         path = waiting.pop()
-        graph[path] = _imported_files(path)
+        # The controller reads only the documentation of this module, which imports the audit when it runs.
+        graph[path] = set() if path == _PLUGINS / "modules/node_audit.py" else _imported_files(path)
         waiting |= graph[path] - graph.keys()
     return graph
 
