@@ -5,11 +5,13 @@
 
 Three network namespaces have the rules of all five modules for 100 services. ``site.yml`` has the role node with its
 prerequisites and persistence. The figures are medians of the CPU time of controller and nodes together.
-Ansible uses pipelining. With a commit, that version and this checkout run in turn, each on its own nodes.
+Each playbook runs with and without pipelining. With a commit, that version and this checkout run in turn, each on its
+own nodes. The last row changes the pod of one floating IP on each node.
 """
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 import resource
@@ -27,24 +29,26 @@ from support.fleet import Fleet, cluster
 from support.node import node
 
 _HOSTS = ("node1", "node2", "node3")
-_RUNS = {"ping": ["ping.yml"], "site.yml --check --diff": ["site.yml", "--check", "--diff"],
-         "apply": ["metal.nodenet.apply"]}
-_ROW = "{:<10} {:<24} {:>7} {:>6}"
+#: The arguments of each run, and the run with which it is compared.
+_RUNS = {"ping": (["ping.yml"], "ping"), "site.yml --check --diff": (["site.yml", "--check", "--diff"], "ping"),
+         "site.yml": (["site.yml"], "ping"), "apply": (["metal.nodenet.apply"], "ping"),
+         "four pings": (["pings.yml"], "four pings"), "four modules as tasks": (["tasks.yml"], "four pings"),
+         "site.yml, one change": (["site.yml"], "ping")}
+_CHANGING = "site.yml, one change"
+_ROW = "{:<10} {:<11} {:<24} {:>7} {:>6}"
 
 
 def main(commit: str = "", rounds: str = "3") -> None:
     with ExitStack() as cleanup:
         sites = {version or "checkout": Site(cleanup, version) for version in dict.fromkeys((commit, ""))}
-        seconds: dict[tuple[str, str], list[float]] = {}
-        for _round in range(int(rounds)):
-            for name, arguments in _RUNS.items():
-                for version, site in sites.items():
-                    seconds.setdefault((version, name), []).append(site.measure(arguments))
-    print(_ROW.format("version", "playbook", "CPU, s", "/ping"))
-    for version in sites:
-        for name in _RUNS:
-            cpu, ping = (statistics.median(seconds[version, run]) for run in (name, "ping"))
-            print(_ROW.format(version, name, f"{cpu:.2f}", f"{cpu / ping:.1f}"))
+        seconds: dict[tuple[str, bool, str], list[float]] = {}
+        for _round, pipelining, name, version in itertools.product(range(int(rounds)), (True, False), _RUNS, sites):
+            seconds.setdefault((version, pipelining, name), []).append(
+                sites[version].measure(_RUNS[name][0], pipelining, changes=int(name == _CHANGING)))
+    print(_ROW.format("version", "pipelining", "playbook", "CPU, s", "/ping"))
+    for version, pipelining, name in itertools.product(sites, (True, False), _RUNS):
+        cpu, ping = (statistics.median(seconds[version, pipelining, run]) for run in (name, _RUNS[name][1]))
+        print(_ROW.format(version, str(pipelining), name, f"{cpu:.2f}", f"{cpu / ping:.1f}"))
 
 
 class Site:
@@ -64,22 +68,33 @@ class Site:
             folder, nodes, node_cluster=str(folder / "cluster.json"), node_name="{{ inventory_hostname }}",
             node_calico_nat=True, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"],
             calico_nat_floating_ip_mappings=[
-                {"external": "198.51.100.1{{ node_name[-1] }}", "internal": "10.244.{{ node_name[-1] }}.5"}],
+                {"external": "198.51.100.1{{ node_name[-1] }}", "internal": "10.244.{{ node_name[-1] }}.{{ pod }}"}],
+            pod=5,
             persistence_units="never", prerequisites_install=False, prerequisites_br_netfilter=False,
             prerequisites_sysctl_file=f"{folder}/{{{{ node_name }}}}.conf", nodenet_commit_confirm_timeout=900)
         fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.5"], 100, _HOSTS))
         play = {"hosts": "nodes", "gather_facts": False}
         fleet.write("ping.yml", [{**play, "tasks": [{"ansible.builtin.ping": None}]}])
         fleet.write("site.yml", [{**play, "roles": ["metal.nodenet.node"]}])
+        fleet.write("pings.yml", [{**play, "tasks": [{"ansible.builtin.ping": None}] * 4}])
+        shared = {"state_dir": "{{ node_state_dir }}", "node_name": "{{ node_name }}"}
+        fleet.write("tasks.yml", [{**play, "module_defaults": {"group/metal.nodenet.nodenet": shared}, "tasks": [
+            {"metal.nodenet.kube_nat_chains": {"cluster": "cluster.json"}},
+            {"metal.nodenet.calico_masq": {"cluster": "cluster.json"}},
+            {"metal.nodenet.floating_ip": {"mappings": "{{ calico_nat_floating_ip_mappings }}"}},
+            {"metal.nodenet.service_loop_block": {"cidrs": "{{ calico_nat_service_loop_block_cidrs }}"}}]}])
+        self._pod = 5
         # The second run finds that nothing changes, and caches that.
         for _run in range(2):
             self._run(["site.yml"])
 
-    def measure(self, arguments: list[str]) -> float:
-        """Return the CPU seconds of a playbook, which must change nothing."""
+    def measure(self, arguments: list[str], pipelining: bool, changes: int) -> float:
+        """Return the CPU seconds of a playbook. ``changes``: 1 gives the floating IPs other pods, 0 changes nothing."""
+        self._pod += changes
+        self._environment["ANSIBLE_PIPELINING"] = str(pipelining)
         before = _cpu()
-        output = self._run(arguments)
-        assert re.findall(r" changed=(\d+)", output) == ["0"] * len(_HOSTS), output[-5000:]
+        output = self._run([*arguments, "-e", f"pod={self._pod}"])
+        assert re.findall(r" changed=(\d+)", output) == [str(changes)] * len(_HOSTS), output[-5000:]
         return _cpu() - before
 
     def _run(self, arguments: list[str]) -> str:
