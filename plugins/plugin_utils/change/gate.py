@@ -14,12 +14,9 @@ from fnmatch import fnmatchcase
 from ipaddress import ip_network
 from typing import Any, NamedTuple
 
-from ansible.errors import AnsibleActionFail
-from ansible.module_utils.common.validation import check_type_list
-
-from ...module_utils.messages import short_repr
 from ...module_utils.trace.compare.effects import LOSSES
 from ..common.report.results import ACCEPTED, REFUSED_EFFECTS
+from ..common.resolver import resolve
 from ..common.settings import Variables
 
 _REFUSING = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
@@ -58,14 +55,7 @@ def accepted_subjects(variables: Variables) -> list[str]:
 
 
 def _entries(variables: Variables, names: Iterable[str]) -> list[str]:
-    entries: list[str] = []
-    for name in names:
-        value = variables.read(name)
-        try:
-            entries += (str(entry).strip() for entry in check_type_list(value or []))
-        except TypeError:
-            raise AnsibleActionFail(f"{name}: {short_repr(value)} is not a list") from None
-    return list(dict.fromkeys(entries))
+    return list(dict.fromkeys(entry.strip() for name in names for entry in resolve(variables, name)))
 
 
 class AcceptedNames:

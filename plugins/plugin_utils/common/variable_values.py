@@ -35,7 +35,7 @@ from .variable_table import PLAYBOOK_VARIABLES, VARIABLES, variables_of
 _OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "collect", "merge_reports")
 #: These playbooks check all their hosts at the start. In an audit, a mistake on one host hides no other result.
 _CHECK_ALL_HOSTS = ("plan", "prepare", "remove", "ipvs_cleanup", "follow")
-_REFUSALS = [name for name in VARIABLES.keys() - PLAYBOOK_VARIABLES if name.endswith("_refuse")]
+_REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
 #: Conditions of tasks read these variables, and would take null for false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
 #: A variable that uses one of these has a value only after that module has run.

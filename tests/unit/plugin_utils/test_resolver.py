@@ -12,6 +12,7 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import refuses_losses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import weaker_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import STORAGE, resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import resolve, value_or_default
@@ -101,6 +102,12 @@ def test_a_typo_on_a_later_host_stops_the_run(playbook, name):
 def test_the_role_warns_about_a_null_gate(warnings):
     check_node_values(play(None, {"node_refuse": None}))
     assert [text.partition(",")[0] for text in warnings] == ["node_refuse is null"]
+
+
+def test_the_gate_of_a_role_refuses_a_typo():
+    for check in (check_node_values, refuses_losses):
+        with pytest.raises(AnsibleActionFail, match="^nodenet_refuse: 'loss' is not one of"):
+            check(play(None, {"nodenet_refuse": ["loss"]}))
 
 
 def test_a_protection_that_is_switched_off_by_its_value_gets_no_warning(warnings):

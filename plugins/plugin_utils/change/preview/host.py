@@ -13,17 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible.module_utils.common.validation import check_type_list
 from ansible.utils.display import Display
 
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.commands.preview import PreviewRequest, preview
 from ....module_utils.kube_proxy.detect.cluster import node_addresses
-from ....module_utils.messages import short_repr
 from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.node_state.without_rules import state_without_rules
-from ....module_utils.trace.compare.effects import REFUSABLE
 from ...common.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ...common.bundles.saves import find_node
 from ...common.bundles.states import saved_state
@@ -33,6 +30,7 @@ from ...common.cluster.pod_names import name_endpoints
 from ...common.option_variables import rewrite_messages
 from ...common.report.pending import FINISHED
 from ...common.report.results import OUTLOOK, Recorder
+from ...common.resolver import resolve
 from ...common.settings import KUBE_PROXY, Options, Variables, audited_modules
 from ...common.vault import use_vault_passwords
 from ..gate import Gate, accepted_subjects
@@ -88,7 +86,8 @@ class _PreviewHost:
         """Return the result of each module, and the outlook if there is one."""
         options = {name: self._node.options(name) for name in self.modules(facts)}
         params = {name: self._validated(name, given) for name, given in options.items()}
-        refused = {name: [*self._refused(), *values["refuse"]] for name, values in params.items()}
+        of_playbook = resolve(self._variables, "nodenet_refuse")
+        refused = {name: [*of_playbook, *values["refuse"]] for name, values in params.items()}
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]
@@ -106,13 +105,6 @@ class _PreviewHost:
         first["warnings"] += warnings
         first[REMARKS] = host_remarks(facts, response)
         return {**results, OUTLOOK: response[OUTLOOK]} if OUTLOOK in response else results
-
-    def _refused(self) -> list[str]:
-        effects = check_type_list(self._variables.get("nodenet_refuse") or [])
-        for effect in effects:
-            if effect not in REFUSABLE:
-                raise ValueError(f"nodenet_refuse: {short_repr(effect)} is not one of {', '.join(REFUSABLE)}")
-        return list(map(str, effects))
 
     def _validated(self, module: str, options: Options) -> dict[str, Any]:
         checked = ArgumentSpecValidator(**ARGUMENTS[module]).validate(
