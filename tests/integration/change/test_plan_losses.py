@@ -161,6 +161,13 @@ def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(wi
         "node1": "failure", "node2": "passed", "node3": "passed"}
     fleet.playbook("apply").failed("the run would break connections", "1 refused")
     assert fleet.saves() == before
+    # The check before the batch accepts the same names, whichever variable refuses.
+    window.set([], kube_nat_refuse=["losses"], nodenet_serial="100%")
+    fleet.playbook("plan").failed(f"accept it with: -e nodenet_accept={FLOATING}")
+    run = fleet.playbook("apply", "-e", f"nodenet_accept={FLOATING},shop/typo", nodenet_plan=".nodenet/plan.json").ok()
+    assert f"LOSS (accepted): floating IP {FLOATING}" in run.text and "'shop/typo' is accepted, but" in run.text
+    window.set(["node1"], nodenet_serial="100%")
+    fleet.playbook("apply").ok()
     # On node1 alone, a move looks like that removal.
     window.set(["node2"], nodenet_refuse=["losses"], nodenet_serial="100%")
     fleet.playbook("apply").ok()

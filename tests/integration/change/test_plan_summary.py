@@ -168,8 +168,9 @@ def test_a_floating_ip_on_nodes_with_many_routes(window):
         host.exec("ip", "-batch", "-", text=f"{routes}route add {FLOATING} via 192.0.2.11\n")
     assert window.plan(["node2"]) == [(f"{moves}. the route on node2 leads it to node1", True)]
     second.ip("route", "del", FLOATING)
+    # The route on node3 still leads it to node1.
     assert window.plan(["node2"]) == [
-        (f"{moves}. the routes on node3 are too many to check. Make sure that they lead it to node2", False)]
+        (f"{moves}. the routes on node3 are too many to check. Make sure that they lead it to node2", True)]
 
 
 @pytest.mark.slow

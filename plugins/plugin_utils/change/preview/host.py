@@ -21,6 +21,7 @@ from ....module_utils.kube_proxy.detect.cluster import node_addresses
 from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.node_state.without_rules import state_without_rules
+from ....module_utils.trace.compare.effects import LOSSES, Effect
 from ...common.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ...common.bundles.saves import find_node
 from ...common.bundles.states import saved_state
@@ -33,7 +34,7 @@ from ...common.report.results import OUTLOOK, Recorder
 from ...common.resolver import resolve
 from ...common.settings import KUBE_PROXY, Options, Variables, audited_modules
 from ...common.vault import use_vault_passwords
-from ..gate import Gate, accepted_subjects
+from ..gate import Gate
 from ..modules import NodeModules
 from .host_remarks import host_remarks
 from .placeholders import mark_placeholders
@@ -97,14 +98,20 @@ class _PreviewHost:
                     else self._node.command("preview", {"request": json.dumps(request)}))
         if response.get("failed"):
             return dict.fromkeys(params, response)
-        gate = Gate([*self._node.gate.refused, *(effect for name in params for effect in refused[name])],
-                    accepted_subjects(self._variables))
+        gate = self._gate(refused, response["modules"])
         results = {name: {**rewrite_messages(result, options[name].name_variables), **gate.as_fields()}
                    for name, result in response["modules"].items()}
         first = next(iter(results.values()))
         first["warnings"] += warnings
         first[REMARKS] = host_remarks(facts, response)
         return {**results, OUTLOOK: response[OUTLOOK]} if OUTLOOK in response else results
+
+    def _gate(self, refused: Mapping[str, list[str]], results: Mapping[str, Mapping[str, Any]]) -> Gate:
+        """Return the gate of the host. The other effects that a module refuses count only if its rules can change."""
+        effects = [effect for name, result in results.items() for effect in refused[name]
+                   if effect in (LOSSES, Effect.UNKNOWN) or result.get("traffic") or result.get("not_compared")]
+        gate = self._node.gate
+        return gate._replace(refused=[*gate.refused, *effects])
 
     def _validated(self, module: str, options: Options) -> dict[str, Any]:
         checked = ArgumentSpecValidator(**ARGUMENTS[module]).validate(

@@ -141,7 +141,13 @@ class _Proposer:
         self._remarks += open_remarks(self._edits, before, after, self._manifests.unchanged)
         not_evaluated = [f"{edit.key.title} ({edit.file})" for edit in self._edits if not edit.is_evaluated]
         return Proposal(before, after, self._changes, placeholders, not_evaluated,
-                        list(dict.fromkeys(self._notes)), list(dict.fromkeys(self._remarks)))
+                        list(dict.fromkeys(self._notes)), list(dict.fromkeys(map(self._with_lack, self._remarks))))
+
+    def _with_lack(self, remark: Remark) -> Remark:
+        """Mark the remark about an object that would be evaluated if the input had its kind."""
+        if remark.level == RemarkLevel.UNKNOWN and remark.key.kind in {*CALICO_KINDS} - self._kinds_read:
+            return remark._replace(lacks_input=True)
+        return remark
 
     def explanations(self, manifest: Manifest) -> list[str]:
         """Return why a rejected field can come from the merge, and not from the manifest."""
@@ -229,7 +235,8 @@ class _Proposer:
             if self._manifests.has_base or value_at(live, "metadata", "managedFields"):
                 self._notes.append(kept)
             else:
-                self._remarks.append(manifest.remark(RemarkLevel.UNKNOWN, "the previous manifest is unknown", kept))
+                remark = manifest.remark(RemarkLevel.UNKNOWN, "the previous manifest is unknown", kept)
+                self._remarks.append(remark._replace(lacks_input=True))
         return requested
 
     def _can_create(self, manifest: Manifest) -> bool:
