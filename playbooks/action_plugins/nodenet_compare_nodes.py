@@ -67,8 +67,7 @@ class ActionModule(Step):
         _COMPARED.clear()
         passed = [host for host, text in compared.items() if not json.loads(text)[1]]
         fleet = _judge_losses(passed) if judges_losses else Fleet()
-        refusing = dict.fromkeys(host for harm in fleet.verdict.refused for host in harm.hosts)
-        losses = {host: refusal(first_of(refusal_texts(fleet.verdict, fleet.changes, host), ". ")) for host in refusing}
+        losses = _refusals(fleet)
         compared.update({host: json.dumps([outcomes.REFUSED, problem]) for host, problem in losses.items()})
         groups: dict[tuple[str, str], list[str]] = {}
         for host in self.variables.get("ansible_play_hosts_all"):
@@ -84,6 +83,11 @@ class ActionModule(Step):
         reason = _REFUSED if losses.keys() == set(stopped) else f"{_NOT_AS_PLANNED}. {causes}"
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
                 "msg": with_advice(f"{compact_hosts(stopped)}: {reason}", fleet.verdict)}
+
+
+def _refusals(fleet: Fleet) -> dict[str, str]:
+    refusing = dict.fromkeys(host for harm in fleet.verdict.refused for host in harm.hosts)
+    return {host: refusal(first_of(refusal_texts(fleet.verdict, fleet.changes, host), ". ")) for host in refusing}
 
 
 def _judge_losses(hosts: list[str]) -> Fleet:

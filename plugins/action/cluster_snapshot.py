@@ -105,8 +105,7 @@ class ActionModule(ActionBase):
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
-            if not audit:
-                note_pod_addresses(snapshot.sha256, unselected)
+            note_pod_addresses(snapshot.sha256, unselected)
         if not self._task.check_mode and not options["audit"]:
             folder.accept(services, snapshot.sha256)
         changes = audit.record_changes(snapshot) if audit else ""

@@ -78,8 +78,9 @@ def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | No
 
 def _places(node: NodeState, pods: Sequence[str]) -> dict[str, str]:
     """Return the ``PodPlace`` of each address."""
-    around = {family: Surroundings.of(node.read(NETWORK), family) for family in set(map(family_of, pods))}
-    return {pod: around[family_of(pod)].place_of(network_ranges(pod)).value for pod in pods}
+    families = {pod: str(family_of(pod)) for pod in pods}
+    around = {family: Surroundings.of(node.read(NETWORK), family) for family in set(families.values())}
+    return {pod: around[families[pod]].place_of(network_ranges(pod)).value for pod in pods}
 
 
 def _entries(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:

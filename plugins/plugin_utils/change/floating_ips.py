@@ -43,9 +43,12 @@ class FleetFloatingIP:
         self.left = [host for host in self.before if host not in self.after]
         self.joined = [host for host in self.after if host not in self.before]
         self.with_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
-        #: The hosts whose route to the address is unknown.
-        self.unchecked = [host for host, outlook in self._outlooks.items()
-                          if not (outlook.has_all_routes or host in self.before or host in self.after)]
+
+    @cached_property
+    def unchecked(self) -> list[str]:
+        """The hosts whose route to the address is unknown."""
+        return [host for host, outlook in self._outlooks.items()
+                if not (outlook.has_all_routes or host in self.before or host in self.after)]
 
     @property
     def is_taken_over(self) -> bool:
@@ -93,6 +96,9 @@ class FleetFloatingIP:
             return Obstacle(f"no pod on {host} has the address {self.after[host]}")
         if place == PodPlace.REMOTE or Failure.REMOTE_POD in failures:
             return Obstacle(f"its pod is not on {host}, so clients outside get no replies")
+        return self._obstacle_in_rules(host, changes)
+
+    def _obstacle_in_rules(self, host: str, changes: Sequence[Change]) -> Obstacle | None:
         is_delivered = any(outcome.endpoint for change in changes for outcome in change.after)
         if is_delivered and not any(change.is_loss for change in changes):
             return None

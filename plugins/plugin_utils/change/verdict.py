@@ -134,12 +134,16 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
     ruled, used = _ruled(harms, hosts)
+    return Verdict(ruled, floating_ips, moved, _unused_entries(hosts, used), bool(failed))
+
+
+def _unused_entries(hosts: Mapping[str, HostEvidence], used: Collection[str]) -> dict[str, list[str]]:
     unused = defaultdict(list)
     for host, evidence in hosts.items():
         for entry in evidence.gate.accepted:
             if entry not in used:
                 unused[entry].append(host)
-    return Verdict(ruled, floating_ips, moved, unused, bool(failed))
+    return unused
 
 
 def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:

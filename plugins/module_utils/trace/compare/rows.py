@@ -125,17 +125,20 @@ def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
     rows.sort(key=lambda pair: (not pair[1].is_loss, list(Effect).index(pair[0].effects[0]), pair[0].service,
                                 pair[0].place.text))
     described = [_change(row, content) for row, content in rows[:_MAX_CHANGES]]
-    unlisted = [_change(row, content, has_chains=False) for row, content in rows[_MAX_CHANGES:]
-                if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects]
     unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), "")
     traffic: TrafficEffects = {
         "count": len(rows), "complete": not unfinished, "unfinished": unfinished,
         "losses": sum(content.is_loss for _row, content in rows),
         "effects": dict(Counter(effect.value for row, _content in rows for effect in row.effects)),
         "changes": described}
-    if unlisted:
+    if unlisted := _needed_by_verdict(rows[_MAX_CHANGES:]):
         traffic["unlisted"] = unlisted
     return traffic
+
+
+def _needed_by_verdict(rows: Iterable[tuple[_Row, _Content]]) -> list[dict[str, Any]]:
+    return [_change(row, content, has_chains=False) for row, content in rows
+            if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects]
 
 
 def _rows(comparison: _Comparison) -> dict[_Row, list[TrafficChange]]:

@@ -59,13 +59,11 @@ class Surroundings(NamedTuple):
         direct, routed = _by_gateway(route for route in routes if not route.network.endswith("/0"))
         own_pods = union(addresses for addresses, name in direct if name.startswith(_POD_INTERFACES))
         on_links, behind_gateways = (union(addresses for addresses, _hop in hops) for hops in (direct, routed))
-        discarded = union(network_ranges(route.network) for route in network.routes.get(family, ())
-                          if route.table == MAIN_TABLE and route.type in _DEAD_ENDS
-                          and not route.network.endswith("/0"))
         return cls(union(addresses for addresses, name in direct if name in uplinks and only(addresses) is None),
                    own_pods, routed, subtract(behind_gateways, on_links),
                    union(map(interface_names, uplinks & _in_use(routes))),
-                   without_pods=subtract(ANY if own_pods else discarded, union([on_links, behind_gateways])))
+                   without_pods=subtract(ANY if own_pods else _discarded(network, family),
+                                         union([on_links, behind_gateways])))
 
     def place_of(self, pod: Ranges) -> PodPlace:
         """Return where the routes place the pod with an address."""
@@ -78,6 +76,11 @@ class Surroundings(NamedTuple):
     def peers(self, pods: Ranges) -> Ranges:
         """Return the other nodes, as far as they are the gateways to some of these pods."""
         return union(gateway for addresses, gateway in self.routes if intersect(addresses, pods) == addresses)
+
+
+def _discarded(network: Network, family: str) -> Ranges:
+    return union(network_ranges(route.network) for route in network.routes.get(family, ())
+                 if route.table == MAIN_TABLE and route.type in _DEAD_ENDS and not route.network.endswith("/0"))
 
 
 def _uplinks(network: Network, routes: Iterable[Route]) -> set[str]:

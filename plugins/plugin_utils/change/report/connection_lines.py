@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
-from itertools import groupby
+from itertools import chain, groupby
 from typing import NamedTuple
 
 from ....module_utils.messages import join_first
@@ -86,7 +86,7 @@ def connection_lines(rows: Iterable[HostChange], verdict: Verdict) -> Iterator[S
     for subject, its_rows in _grouped(rows, lambda change: change.service.partition(":")[0] or change.subject).items():
         events = sorted(_events(its_rows), key=lambda event: not event.is_loss)
         hosts = tuple(dict.fromkeys(host for event in events for host in event.hosts))
-        causes[subject] = list(dict.fromkeys(cause for row in its_rows for cause in row.change.causes))
+        causes[subject] = _causes(its_rows)
         kind = _Kind(_joined((event.general, event.hosts) for event in events), hosts, events[0].is_loss,
                      _warning([row.change for row in its_rows]), is_accepted(verdict, causes[subject], hosts))
         alike[kind][subject] = _joined((event.text, event.hosts) for event in events)
@@ -98,7 +98,11 @@ def connection_lines(rows: Iterable[HostChange], verdict: Verdict) -> Iterator[S
         for subjects, text in shared:
             yield SummaryLine(f"{first_of(subjects)}: {text}", kind.hosts, kind.is_loss, kind.warning,
                               [subject for subject in subjects if subject in services],
-                              subjects=[cause for subject in subjects for cause in causes[subject]])
+                              subjects=list(chain.from_iterable(map(causes.__getitem__, subjects))))
+
+
+def _causes(rows: Iterable[HostChange]) -> list[str]:
+    return list(dict.fromkeys(cause for row in rows for cause in row.change.causes))
 
 
 def _warning(changes: Sequence[Change]) -> str:

@@ -183,7 +183,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         traffic=result.get("traffic"), review=result.get("review") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
-        refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED) or ())
+        refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()))
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:
