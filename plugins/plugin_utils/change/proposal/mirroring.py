@@ -22,7 +22,7 @@ _LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
 
 def is_endpoints(body: ApiObject | None) -> bool:
     """Return whether a manifest is an Endpoints object."""
-    return body is not None and (body["apiVersion"], body["kind"]) == ("v1", "Endpoints")
+    return body is not None and (body.get("apiVersion"), body.get("kind")) == ("v1", "Endpoints")
 
 
 def check_endpoints(body: ApiObject) -> None:
