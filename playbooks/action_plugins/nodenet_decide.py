@@ -33,6 +33,9 @@ class ActionModule(Step):
         window = Window.of_host(self.host)
         if arguments["only_looks"]:
             return modules.look(demands_of_check(window))
+        return self._decide(modules, window, arguments)
+
+    def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
         record = HostRecord.read(self.host)
         (results, _outlook), failure = check_node(self.host, modules, window, record=record)
         changes = [name for name, result in results.items() if result.get("changed")]

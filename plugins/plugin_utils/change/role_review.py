@@ -141,12 +141,7 @@ class HostReview:
 
     def _judge(self, review: PlayReview) -> Any:
         hosts, remaining = self._hosts("ansible_play_hosts_all"), self._hosts("ansible_play_hosts")
-        records = [record for record in map(HostRecord.read, hosts) if record.review == self._record.review]
-        for record in records:
-            # A host without a record has left before the role, for example by meta: end_host.
-            if record.stage == ReviewStage.OPEN and record.host not in remaining:
-                review.add_error(record.host, record.error or _LEFT)
-        records = [record for record in records if review.has(record.host)]
+        records = self._covered_records(review, hosts, remaining)
         role = RoleSteps(self._action, self._variables, self._record).name
         fleet = own = review.read(hosts)
         if not self._is_check:
@@ -161,6 +156,15 @@ class HostReview:
             self._note_verdict(record, fleet, refusal)
         review.close(role if self._is_check and not refusal else "")
         return statistics_of(fleet) if is_shown else {}
+
+    def _covered_records(self, review: PlayReview, hosts: list[str], remaining: list[str]) -> list[HostRecord]:
+        """Add the hosts that have failed in the role to a review, and return the records of all its hosts."""
+        # A host without this review has left before the role, for example by meta: end_host.
+        records = [record for record in map(HostRecord.read, hosts) if record.review == self._record.review]
+        for record in records:
+            if record.stage == ReviewStage.OPEN and record.host not in remaining:
+                review.add_error(record.host, record.error or _LEFT)
+        return [record for record in records if review.has(record.host)]
 
     def _note_verdict(self, record: HostRecord, fleet: Fleet, refusal: str) -> None:
         # If the play ignores an error or a refusal, each module must refuse its own losses.
