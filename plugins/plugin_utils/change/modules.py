@@ -22,6 +22,7 @@ from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
+from .floating_ips import places_by_objects
 from .gate import Gate, refuses_losses
 from .host_record import HostRecord
 from .host_steps import GUARD_STATUS, HostSteps, steps_of_node
@@ -126,8 +127,6 @@ class NodeModules:
                 for name in changing if compares_all or changing != [KUBE_PROXY]]
         outlook = self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
         if outlook.get("pods"):
-            from .floating_ips import places_by_objects
-
             outlook["pods"] = places_by_objects(outlook["pods"], self._host, self.sent.values())
         return outlook
 

@@ -98,7 +98,7 @@ def plays(values):
              "calico_masq": {"pools": values["pools"], "dataplane": "iptables"},
              "floating_ip": {"mappings": values["mappings"], "dataplane": "iptables"},
              "service_loop_block": {"cidrs": values["cidrs"], "dataplane": "iptables"},
-             "calico_host_ips": {"dataplane": "iptables", "addresses": ADDRESSES}}
+             "calico_host_ips": {"cluster": "cluster.json", "dataplane": "iptables", "addresses": ADDRESSES}}
     save = {"ansible.builtin.copy": {"dest": "{{ playbook_dir }}/{{ inventory_hostname }}.json",
                                      "content": f"{{{{ [{', '.join(RESULTS.values())}] | to_json }}}}"},
             "delegate_to": "localhost", "check_mode": False, "diff": False,
