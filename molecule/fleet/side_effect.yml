@@ -16,8 +16,7 @@
     - name: Check that nodes with the same changes share a line
       ansible.builtin.assert:
         that:
-          - playbook_run.stdout is search('node-1 +kube_nat_chains +chains')
-          - playbook_run.stdout is search('node-\[2-4\] +kube_nat_chains +chains')
+          - playbook_run.stdout is search('Services?.* node-\[1-4\]')
           - "'4 nodes: 4 to change, 0 unchanged' in playbook_run.stdout"
           - report is search('10.244.3.12')
       vars:

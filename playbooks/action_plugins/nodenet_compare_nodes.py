@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcom
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node, refusal
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import PLAN_AGAIN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusal import (
     advice,
@@ -87,7 +88,7 @@ class ActionModule(Step):
 
 def _refusals(fleet: Fleet) -> dict[str, str]:
     refusing = dict.fromkeys(host for harm in fleet.verdict.refused for host in harm.hosts)
-    return {host: refusal(first_of(refusal_texts(fleet.verdict, fleet.changes, host), ". ")) for host in refusing}
+    return {host: refusal(first_of(refusal_texts(fleet.verdict, fleet.entries, host), ". ")) for host in refusing}
 
 
 def _judge_losses(hosts: list[str]) -> Fleet:
@@ -99,6 +100,7 @@ def _judge_losses(hosts: list[str]) -> Fleet:
         TAKEN_OVER.add(address)
     for warning in unused_warnings(fleet.verdict):
         Display().warning(printable(warning))
-    for text in (*(line.plain_text for line in fleet.changes if line.is_accepted), *advice(fleet.verdict)):
+    accepted = terminal_lines([entry for entry in fleet.entries if entry.is_accepted])
+    for text in (*(line for line, _is_red in accepted), *advice(fleet.verdict)):
         show(printable(text))
     return fleet

@@ -40,6 +40,7 @@ class ActionModule(Step):
             check_node_values(self.variables)
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.refuses_losses))
             note_pins(self.host, settings, {name: modules.options(name) for name in plan.results}, *plan)
+            plan = plan._replace(results=modules.with_causes(*plan))
         plan.record(results_dir, self.host, modules.gate)
         FINISHED.add(self.host)
         return shown_as_skipped(has_failed)

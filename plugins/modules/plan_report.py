@@ -162,13 +162,13 @@ EXAMPLES = r"""
 RETURN = r"""
 changes:
   description:
-    - One entry for each change across all hosts, the losses of working traffic first.
+    - The summary as sentences, the losses of working traffic first. There is one for each loss and each other edit.
     - Each has its C(text), its C(hosts), whether it is a C(loss), and a C(warning), which is usually empty.
   returned: for a plan
   type: list
   elements: dict
   sample:
-    - {text: floating IP 198.51.100.10 moves from node1 to node2, hosts: [node1, node2], loss: false, warning: ''}
+    - {text: 'floating IP 198.51.100.10: node1 → node2', hosts: [node1, node2], loss: false, warning: ''}
 table:
   description:
     - Lines of the table. C(+) is the number of added objects, C(~) of changed and C(-) of removed objects.

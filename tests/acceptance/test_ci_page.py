@@ -88,7 +88,7 @@ def test_the_job_preview_fails_a_manifest_without_access(new_repository, tmp_pat
         "--message=Retire web\n\nAccept-Loss: default/web0, {{ 6 * 7 }}\nAccept-Loss: $(exit 1) \"'")
     commit(repository)
     output = job.run(installs=False, GITHUB_BASE_REF="main")
-    assert "LOSS (accepted): default/web0" in output
+    assert "LOSS (accepted) ~ Service default/web0" in output
     assert "'{{ 6 * 7 }}' is accepted, but matches no loss" in output
 
 

@@ -15,8 +15,11 @@ from support.window_network import (
     FAR_UPPER,
     NEIGHBOUR,
     NODES,
+    ON_ETH1,
     PODS,
     SECOND,
+    STORAGE,
+    TARGET_PORTS,
     VERSIONS,
     Attempt,
     version_of,
@@ -33,6 +36,7 @@ BALANCER_RANGES = ["198.51.100.128/25", "2001:db8:b::/64"]
 SERVICES = ["web", "shop", "mail"]
 ENDPOINTS = {**{pod: addresses for pod, (_node, addresses) in PODS.items()}, "neighbour": NEIGHBOUR, "distant": DISTANT}
 _PORTS = (80, 8000)
+NODE_PORT_NETWORKS = [["0.0.0.0/0", "::/0"], ["192.0.2.0/24", "2001:db8:1::/64"], ["172.20.0.0/24", "fd00:20::/64"]]
 
 
 def cluster_ip(name, version):
@@ -58,6 +62,7 @@ def attempts():
         hosts = [*(addresses[version] for addresses in (FAR, CLIENT, DISTANT, NEIGHBOUR)), *dict(pods).values()]
         yield from (Attempt(*client, host, 80) for client in pods + nodes for host in hosts if host != client[1])
         yield from (Attempt(*pod, address, 80) for pod in pods for _host, address in nodes)
+        yield from (Attempt(*pod, STORAGE[version], 80) for pod in pods)
         yield from (Attempt(*client, address, 80) for client in (outside, *pods) for address in FLOATING_IPS
                     if version_of(address) == version)
         yield Attempt("neighbour", NEIGHBOUR[version], FAR[version], 80)
@@ -67,10 +72,12 @@ def attempts():
                 yield from (Attempt("outside", client[version], address, port, name) for client in (CLIENT, DISTANT)
                             for address in balancer_ips(name) if version_of(address) == version)
             yield from (Attempt(*outside, address, node_port(name), name) for _host, address in nodes)
+            yield from (Attempt("storage", STORAGE[version], addresses[version], node_port(name), name)
+                        for addresses in ON_ETH1.values())
 
 
 def _services():
-    return {name: {"port": 80, "type": kind, "local": False, "restricted": False, "endpoint": pod}
+    return {name: {"port": 80, "type": kind, "local": False, "restricted": False, "endpoint": pod, "target": 80}
             for name, kind, pod in zip(SERVICES, ("NodePort", "LoadBalancer", "LoadBalancer"), PODS, strict=False)}
 
 
@@ -86,6 +93,10 @@ class Inventory:
     services: dict = field(default_factory=_services)
     #: ``second``, or an address that no node has.
     source: str = ""
+    node_ports: list = field(default_factory=NODE_PORT_NETWORKS[0].copy)
+    interface: str = ""
+    #: Whether kube-proxy has the other mode than that with which a test begins.
+    is_switched: bool = False
 
     @property
     def is_misleading(self):
@@ -102,7 +113,7 @@ class Inventory:
         pools = {**self.pools, "172.30.0.0/16": True, "fd00:30::/32": True}
         return {
             "kube_nat_chains": {
-                "node_name": host, "nodeport_addresses": ["0.0.0.0/0", "::/0"],
+                "node_name": host, "nodeport_addresses": self.node_ports,
                 "detect_local": {"cidrs": ["10.244.0.0/15", "fd00:244::/31"]},
                 "services": [self._service(name) for name in SERVICES],
                 "endpoint_slices": [self._slice(name, version) for name in SERVICES for version in VERSIONS]},
@@ -110,6 +121,7 @@ class Inventory:
                 "pools": [{"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": f"p{number}"},
                            "spec": {"cidr": cidr, "natOutgoing": masquerades, "disabled": cidr in DISABLED_POOLS}}
                           for number, (cidr, masquerades) in enumerate(pools.items())],
+                "interface_filter": self.interface,
                 "nat_outgoing_address": SECOND[host] if self.source == "second" else self.source},
             "floating_ip": {"mappings": [{"external": address, "internal": PODS[pod][1][version_of(address)]}
                                          for address, (owner, pod) in self.floating.items() if owner == host]},
@@ -118,8 +130,14 @@ class Inventory:
     def edit(self, chance):
         """Make one edit, and return its description."""
         edits = {self._masquerade: 4, self._pool: 3, self._range: 3, self._floating_ip: 4, self._edit_service: 8,
-                 self._mistake: 2}
+                 self._mistake: 2, self._option: 6}
         return chance.choices(list(edits), list(edits.values()))[0](chance)
+
+    def _option(self, chance):
+        name, values = chance.choice([("node_ports", NODE_PORT_NETWORKS), ("node_ports", NODE_PORT_NETWORKS),
+                                      ("interface", ["", "eth0", "eth0", "eth+"]), ("is_switched", [False, True])])
+        setattr(self, name, chance.choice([value for value in values if value != getattr(self, name)]))
+        return f"{name} {getattr(self, name)}"
 
     def _masquerade(self, chance):
         first = chance.randrange(4)
@@ -149,8 +167,10 @@ class Inventory:
         return f"floating IP {address} to {pod}"
 
     def _edit_service(self, chance):
-        name, key = chance.choice(SERVICES), chance.choice(["port", "type", "local", "restricted", *["endpoint"] * 3])
-        values = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": [None, *ENDPOINTS]}
+        name = chance.choice(SERVICES)
+        key = chance.choice(["port", "type", "local", "restricted", "target", *["endpoint"] * 3])
+        values = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": [None, *ENDPOINTS],
+                  "target": TARGET_PORTS}
         if (name, key) == ("mail", "type"):
             key = "port"
         settings = self.services[name]
@@ -171,7 +191,7 @@ class Inventory:
 
     def _service(self, name):
         settings = self.services[name]
-        port = {"name": "http", "port": settings["port"], "targetPort": 80}
+        port = {"name": "http", "port": settings["port"], "targetPort": settings["target"]}
         spec = {"clusterIP": cluster_ip(name, 4), "clusterIPs": [cluster_ip(name, version) for version in VERSIONS],
                 "ipFamilies": ["IPv4", "IPv6"], "ports": [port], "type": settings["type"]}
         if settings["type"] != "ClusterIP":
@@ -189,4 +209,4 @@ class Inventory:
         host = PODS[target][0] if target in PODS else "other"
         endpoints = [endpoint(ENDPOINTS[target][version], node=host, ready=True)] if target else []
         return {**endpoint_slice(*endpoints, name=f"{name}-{version}", service_name=name),
-                "addressType": f"IPv{version}", "ports": [{"name": "http", "port": 80}]}
+                "addressType": f"IPv{version}", "ports": [{"name": "http", "port": self.services[name]["target"]}]}

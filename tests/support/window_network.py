@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Two dual-stack nodes with pods, another host in their network, a router, and hosts beyond it.
 
-The router and the other host have no route to pods.
+A second interface leads to one more host. The router and the other hosts have no route to pods.
 """
 
 from __future__ import annotations
@@ -24,6 +24,11 @@ VERSIONS = (4, 6)
 NODES = {f"node{number}": {4: f"192.0.2.{10 + number}", 6: f"2001:db8:1::{10 + number}"} for number in (1, 2)}
 #: A second address of each node.
 SECOND = {"node1": "192.0.2.21", "node2": "192.0.2.22"}
+#: The addresses of the nodes on their second interface, and a host that only this network has.
+ON_ETH1 = {f"node{number}": {4: f"172.20.0.{10 + number}", 6: f"fd00:20::{10 + number}"} for number in (1, 2)}
+STORAGE = {4: "172.20.0.50", 6: "fd00:20::50"}
+#: All servers listen on these.
+TARGET_PORTS = (80, 8080)
 NEIGHBOUR = {4: "192.0.2.50", 6: "2001:db8:1::50"}
 #: Hosts beyond the router. The neighbour reaches the first through node1.
 FAR, CLIENT, DISTANT = ({4: f"{ipv4}.10", 6: f"2001:db8:{ipv6}::10"}
@@ -54,7 +59,8 @@ def version_of(address):
 
 class WindowNetwork:
     def __init__(self, stack):
-        self.hosts = {name: stack.enter_context(node()) for name in ("router", "outside", "neighbour", *NODES, *PODS)}
+        self.hosts = {name: stack.enter_context(node())
+                      for name in ("router", "outside", "neighbour", "storage", *NODES, *PODS)}
         for name, host in self.hosts.items():
             forwards = int(name == "router" or name in NODES)
             host.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0", f"net.ipv4.ip_forward={forwards}",
@@ -62,10 +68,11 @@ class WindowNetwork:
                       *(f"net.ipv4.conf.{link}.{key}=0" for link in ("all", "default")
                         for key in ("rp_filter", "accept_redirects")))
         self._wire_router()
+        self._wire_storage()
         self._wire_pods()
-        self._servers = [stack.enter_context(self._inside(name, lambda: socket.create_server(
-            ("::", 80), family=socket.AF_INET6, dualstack_ipv6=True, backlog=4000)))
-            for name in ("outside", "neighbour", *NODES, *PODS)]
+        self._servers = [stack.enter_context(self._inside(name, lambda port=port: socket.create_server(
+            ("::", port), family=socket.AF_INET6, dualstack_ipv6=True, backlog=4000)))
+            for name in ("outside", "neighbour", "storage", *NODES, *PODS) for port in TARGET_PORTS]
         # A port that is used again would find the entry of its earlier connection, with the old translation.
         self._ports = {name: itertools.cycle(range(1024, 30000)) for name in self.hosts}
 
@@ -128,6 +135,14 @@ class WindowNetwork:
             self._ip(name, f"addr add {address}/24 dev eth0")
         self._ip("neighbour", *(f"route add {address} via {NODES['node1'][version_of(address)]}"
                                 for address in (FAR_UPPER, *FAR.values())))
+
+    def _wire_storage(self):
+        self._ip("router", "link add san up type bridge")
+        for name, addresses in {"storage": STORAGE, **ON_ETH1}.items():
+            self._ip("router", f"link add s{name} up master san type veth peer name eth1 netns {self.hosts[name].name}")
+            self._ip(name, "link set eth1 up",
+                     *(f"addr add {addresses[version]}/{_LENGTHS[version]} dev eth1" for version in VERSIONS))
+        self._ip("storage", *(f"route add {address} via {ON_ETH1[name][4]}" for name, address in SECOND.items()))
 
     def _wire_pods(self):
         for pod, (name, addresses) in PODS.items():

@@ -8,13 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ..option_table import AUTO
 from ..reconcile.origin import Origin
+from ..reconcile.states import ModuleOptions
 from .last_applied import Configuration
+from .last_input import OBJECT_OPTIONS
 
 #: Objects of the cluster, and options that only say how a run works.
-_NOT_LISTED = frozenset((
-    "cluster", "services", "endpoint_slices", "pools", "hosts", "mappings", "objects", "cidrs", "bgp_configuration",
-    "addresses", "state", "allow_empty", "strict", "lock_timeout", "takeover", "verify"))
+_NOT_LISTED = frozenset((*OBJECT_OPTIONS, "state", "allow_empty", "strict", "lock_timeout", "takeover", "verify"))
 _FIRST = ("mode", "dataplane", "backend")
 
 
@@ -40,6 +41,21 @@ def option_changes(stored: Configuration, new: Configuration, observed: Mapping[
     names = [*(name for name in _FIRST if name in values), *sorted(values.keys() - _FIRST)]
     return [{"name": name, "before": values[name][0], "after": values[name][1]} for name in names
             if values[name][0] != values[name][1]]
+
+
+def given_changes(recorded: Mapping[str, Any], task: ModuleOptions, new: Configuration) -> dict[str, tuple[Any, Any]]:
+    """Return old and new value of the options that a task sets otherwise than the last run did.
+
+    The old value is None if that run did not set the option. ``new`` has the values after the detection.
+    """
+    given, values = task.to_params(), new.params or {}
+    changes = {}
+    # The rules show the mode and the backend.
+    for name in recorded.keys() & values.keys() - _NOT_LISTED - {*_FIRST, "node_name"}:
+        was_unset = recorded[name] in (None, AUTO)
+        if recorded[name] != given[name] and not (was_unset and values[name] == task.table()[name].default):
+            changes[name] = None if was_unset else recorded[name], values[name]
+    return changes
 
 
 def _backends(configuration: Configuration) -> str:

@@ -31,9 +31,10 @@ from .entry_records import record_entries
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
+from .last_input import last_objects, objects_of, recorded_params
 from .lock import locked
 from .lost_values import BlankJudge, record_input
-from .option_changes import option_changes
+from .option_changes import given_changes, option_changes
 from .result_cache import ResultCache, is_cacheable
 
 
@@ -154,6 +155,12 @@ class _Session:
         # Runs that store no configuration may have changed the rules since the last one was stored.
         replaced = self._stored if self._options.remember else Configuration(self._module.name, None)
         observed = self._module.observed_changes(self._params, self._context.node, result.plans)
+        if any(result.plans):
+            recorded = recorded_params(self._module.name)
+            result = result._replace(
+                has_same_objects=last_objects(self._task, recorded, self._stored) == objects_of(self._task))
+            if replaced.params is None and self._task.exclusive:
+                observed = {**given_changes(recorded, self._task, self._configuration), **observed}
         changes = option_changes(replaced, self._configuration, observed, self._detection.detected or {})
         return result._replace(option_changes=changes or None)
 

@@ -23,6 +23,7 @@ from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
+from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import ALL_DESTINATIONS
@@ -46,22 +47,28 @@ def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]
     """
     whole = WholeRun((PROXY_TABLE, CALICO_TABLE))
     for definition, params in runs:
-        options = definition.options.from_params(with_one_file(params), True)
-        context = RunContext(options, definition.tables, whole.node)
-        context.with_traffic = False
-        session = run_entry_session if "exclusive" in options.table() else run_session
-        # A result for a state that the node does not have must not be cached.
-        for plan in session(replace(definition, facts=None), options, context).plans:
+        for plan in plans_on(whole, definition, params)[0]:
             whole.add(plan)
     if compares_all:
         return outlook_of(whole, whole.node, whole.traffic(ALL_DESTINATIONS))
     return outlook_of(whole, whole.node, whole.traffic() if len(runs) > 1 else None)
 
 
+def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
+             params: dict[str, Any]) -> tuple[Sequence[DataplanePlan], RunContext]:
+    """Return the plans of a module for the result of the earlier ones, and the context of that run."""
+    options = definition.options.from_params(with_one_file(params), True)
+    context = RunContext(options, definition.tables, whole.node)
+    context.with_traffic = False
+    session = run_entry_session if "exclusive" in options.table() else run_session
+    # A result for a state that the node does not have must not be cached.
+    return session(replace(definition, facts=None), options, context).plans, context
+
+
 def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> dict[str, Any]:
     """Return the result for the plans of all modules on a node. ``traffic``: their joint effect, if it is needed."""
-    before = _entries(change.before for change in whole.changes)
-    after = _entries(change.after for change in whole.changes)
+    before = entries_in(change.before for change in whole.changes)
+    after = entries_in(change.after for change in whole.changes)
     has_new_pool = bool(after.get(POOLS, {}).keys() - before.get(POOLS, {}).keys())
     routes = _routes_beside(node, after.get(POOLS, {}))
     has_all_routes = len(routes) <= _MOST_ROUTES
@@ -83,7 +90,8 @@ def _places(node: NodeState, pods: Sequence[str]) -> dict[str, str]:
     return {pod: around[families[pod]].place_of(network_ranges(pod)).value for pod in pods}
 
 
-def _entries(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
+def entries_in(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
+    """Return the value of each floating IP, pool and blocked range, by kind."""
     entries: dict[str, dict[str, str]] = {}
     for rules in families:
         for kind, values in shown_entries(rules).items():

@@ -22,6 +22,7 @@ from ..felix.crashes import CrashInput
 from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import Message, text_of
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..kube_proxy.service_edits import service_edits
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import DesiredState
@@ -35,7 +36,7 @@ from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary, RunPlan
 from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
 from ..reconcile.replacement import Replacement
-from ..reconcile.result import RunResult
+from ..reconcile.result import CAUSES, RunResult
 from ..reconcile.traffic import ALL_DESTINATIONS, EMPTY_POOLS, HAS_PROPOSED_PODS, traffic_on
 from ..reconcile.whole_run import JointChange
 from ..state_dir import StateDir
@@ -95,6 +96,9 @@ def preview(request: PreviewRequest, node: NodeState) -> dict[str, Any]:
             run.attempt(name, run.propose)
     result: dict[str, Any] = {"changed": False, "modules": {name: _as_json(run.results[name])
                                                             for name in request.modules}, "crashes": run.crashes}
+    for name in request.concerned:
+        if MODULES[name].has_services and name in run.settled and run.results[name].changed:
+            result["modules"][name][CAUSES] = {"services": service_edits(*run.objects)}
     if joint:
         for plan in run.plans:
             joint.follow(plan)
@@ -120,7 +124,7 @@ class _Preview:
     """The steps of a preview on one node."""
 
     def __init__(self, request: PreviewRequest, node: NodeState) -> None:
-        self._request, self._node, self._objects = request, node, request.objects()
+        self._request, self._node, self.objects = request, node, request.objects()
         self._proxy_modes: Sequence[str | None] = (None, None)
         self.limit = ALL_DESTINATIONS if request.is_gate else MOST_DESTINATIONS
         self.state = AssumedState(node)
@@ -150,14 +154,14 @@ class _Preview:
         if not params.cluster:
             return RunResult(PlanSummary(), warnings=[_OWN_ENTRIES])
         if module.has_services:
-            sides = proxy_sides(module, params, self._node, self._objects)
+            sides = proxy_sides(module, params, self._node, self.objects)
         else:
-            sides = calico_sides(module, params, self._node, self._objects, self._proxy_modes)
+            sides = calico_sides(module, params, self._node, self.objects, self._proxy_modes)
         if sides.before.not_compared:
             return RunResult(PlanSummary(), not_compared=sides.before.not_compared)
         state = AssumedState(sides.substitute) if sides.substitute else self.state
         context = context_of(module, sides.before.params, state)
-        dataplane = _without_unused_chains(module.build(sides.before.params, self._objects.before, context))
+        dataplane = _without_unused_chains(module.build(sides.before.params, self.objects.before, context))
         state = state.after(_plans_of(dataplane, context))
         if not sides.substitute:
             self.state = state
@@ -171,9 +175,9 @@ class _Preview:
         """Plan the module's rules for the proposed objects."""
         sides, old_warnings, substitute = self.settled[module.name]
         context = context_of(module, sides.after, substitute or self.state)
-        dataplane = module.build(sides.after, self._objects.after, context)
+        dataplane = module.build(sides.after, self.objects.after, context)
         if module.name == _MASQUERADE:
-            self.crashes = new_crashes(module, sides, self._node, self._objects)
+            self.crashes = new_crashes(module, sides, self._node, self.objects)
         plans = _plans_of(dataplane, context)
         plan: RunPlan = Replacement(plans[0], plans[1], context) if len(plans) > 1 else plans[0]
         traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of, self.limit) if plan else None

@@ -18,6 +18,8 @@ from .differences import Differences
 
 #: The key of a node's summary in the result of a module. Only reports read it.
 SUMMARY = "summary"
+#: Two more such keys: ``RunResult.has_same_objects``, and the result of ``commands/causes.py``.
+SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 
 
 class RunResult(NamedTuple):
@@ -53,6 +55,8 @@ class RunResult(NamedTuple):
     collected: float | None = None
     #: False if the cluster has Nodes, and none of them is this host.
     is_node: bool = True
+    #: In check mode: whether rules change, although the last run had the same objects.
+    has_same_objects: bool = False
 
     @property
     def changed(self) -> bool:
@@ -79,6 +83,8 @@ class RunResult(NamedTuple):
                           stale_flows=describe_flows(self.stale_flows))
         if self.diff:
             fields[DIFF_INDEX] = [entry.index_json() for entry in self.diff]
+        if self.has_same_objects:
+            fields[SAME_OBJECTS] = True
         if not self.is_node:
             fields["is_node"] = False
         if self.error:

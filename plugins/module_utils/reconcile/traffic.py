@@ -43,10 +43,11 @@ def traffic_on(node: NodeState, changes: Iterable[RulesChange], service_of: Call
     # A run without changes loads no code that compares traffic.
     from ..trace.compare.rows import traffic_of
 
-    return traffic_of((_with_surroundings(change, node) for change in changes), service_of, limit)
+    return traffic_of((with_surroundings(change, node) for change in changes), service_of, limit)
 
 
-def _with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
+def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
+    """Return a change with what the node knows about the hosts and pools around it."""
     family = change.before.family
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(empty_pools=empty_pools))

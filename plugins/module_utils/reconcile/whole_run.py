@@ -59,9 +59,10 @@ class JointChange:
 
     def traffic(self, limit: int = MOST_DESTINATIONS) -> TrafficEffects:
         """Return what all plans together change for connections. ``limit``: see ``traffic_of``."""
-        return traffic_on(self._node, self.changes, self._service_of, limit)
+        return traffic_on(self._node, self.changes, self.service_of, limit)
 
-    def _service_of(self, rule: str) -> str:
+    def service_of(self, rule: str) -> str:
+        """Return the service that a rule names; empty if it names none."""
         return next(filter(None, (plan.service_of(rule) for plan in self._plans)), "")
 
 

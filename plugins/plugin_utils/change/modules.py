@@ -14,12 +14,13 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ...module_utils.trace.compare.effects import LOSSES
+from ...module_utils.trace.compare.effects import LOSSES, Effect
 from ..common.inner_action import load_action
 from ..common.node.python import run_on_node
 from ..common.node.transfer import remote_state_dir
-from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
+from ..common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
 from .floating_ips import places_by_objects
@@ -130,6 +131,27 @@ class NodeModules:
             outlook["pods"] = places_by_objects(outlook["pods"], self._host, self.sent.values())
         return outlook
 
+    def with_causes(self, results: Mapping[str, dict[str, Any]],
+                    outlook: Mapping[str, Any] | None) -> dict[str, dict[str, Any]]:
+        """Return the results of ``run`` with that of ``commands/causes.py``, if a summary needs it.
+
+        This is an execution of its own, so that its failure changes nothing else.
+        """
+        changing = {name: result for name, result in results.items() if result.get("plan_sha256")}
+        if not changing or _has_only_other_endpoints(changing) or any(sent.get("saves") for sent in self.sent.values()):
+            return dict(results)
+        joint = (outlook or {}).get("traffic")
+        if len(changing) > 1 and not joint:
+            return dict(results)
+        causes = self.command("causes", {
+            "runs": [{"module": name, "options": _for_outlook(self.sent[name])} for name in changing],
+            "option_changes": {name: result.get("option_changes") or [] for name, result in changing.items()},
+            "is_joint": bool(joint), "compares_all": bool(joint and joint["complete"])})
+        if causes.get("failed"):
+            causes = {"unfinished": error_of(causes)}
+        first = next(iter(changing))
+        return {**results, first: {**results[first], CAUSES: causes}}
+
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Return the result of a command of ``commands/plan_commands.py``."""
         action = load_action(self._action, KUBE_PROXY, KUBE_PROXY, {}, self._templar)
@@ -180,6 +202,16 @@ class NodeModules:
             return {"failed": True, "msg": error.message}
         self.facts.update(result.pop("ansible_facts", {}))
         return result
+
+
+def _has_only_other_endpoints(changing: Mapping[str, Mapping[str, Any]]) -> bool:
+    """Return whether the rules show all that a summary says. That saves to read a large cluster again."""
+    result = changing.get(KUBE_PROXY, {})
+    traffic = result.get("traffic")
+    if len(changing) > 1 or not traffic or result.get("option_changes"):
+        return False
+    return traffic["complete"] and 0 < traffic["count"] == len(traffic["changes"]) and all(
+        Effect.ENDPOINTS in change["effects"] and not change["loss"] for change in traffic["changes"])
 
 
 def _for_outlook(sent: Mapping[str, Any]) -> dict[str, Any]:

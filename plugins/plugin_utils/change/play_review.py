@@ -12,6 +12,7 @@ import shutil
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 from ansible.utils.display import Display
@@ -21,8 +22,9 @@ from ..common.report.results import results_folder
 from .decision import NodePlan
 from .gate import Gate
 from .report.fleet import Fleet, read_fleet
-from .report.formats import format_lines, format_summary, format_table
+from .report.formats import format_counts, format_entries
 from .report.outcome import plan_failure_message
+from .report.write import write_review
 
 _OPEN, _PASSED = "nodenet-open-reviews", "nodenet-passed-reviews"
 _ERROR = "error.txt"
@@ -38,6 +40,17 @@ class PlayReview:
         self._folder = results_folder(_OPEN) / name
         #: It exists if a change of some host needs the entries and routes of all hosts.
         self.marker = results_folder(f"nodenet-compares-{name}")
+        self._report_note = results_folder(f"nodenet-report-{name}")
+
+    @property
+    def report(self) -> Path | None:
+        """Where the summary is saved; see :func:`show_summary`."""
+        return Path(self._report_note.read_text(encoding="utf-8")) if self._report_note.exists() else None
+
+    def save_in(self, folder: str, role: str) -> None:
+        """Have the summary saved. Needs the lock."""
+        report = Path(folder).expanduser().resolve() / ("review" if role == "node" else f"review-{role}")
+        self._report_note.write_text(str(report), encoding="utf-8")
 
     def add(self, host: str, plan: NodePlan, gate: Gate) -> None:
         """Add the changes of a host. Needs the lock."""
@@ -79,6 +92,7 @@ class PlayReview:
     def close(self, passed_role: str = "") -> None:
         """Forget all hosts. With ``passed_role``, keep them for the real runs of that role in later plays."""
         self.marker.unlink(missing_ok=True)
+        self._report_note.unlink(missing_ok=True)
         if not passed_role:
             shutil.rmtree(self._folder)
             return
@@ -98,16 +112,20 @@ def refusal_of(fleet: Fleet) -> str:
     return plan_failure_message(fleet, ()) if fleet.verdict.refused else ""
 
 
-def show_summary(fleet: Fleet) -> None:
-    """Print the summary of a plan."""
-    changes = format_lines(fleet)
-    show_report([*changes, *([""] if changes else []), *format_table(fleet), "", format_summary(fleet)],
-                red=[line for line, is_loss in changes.items() if is_loss])
+def show_summary(fleet: Fleet, report: Path | None = None) -> None:
+    """Print the summary of a plan. ``report``: where to save it, without the suffixes of the files."""
+    entries, last = format_entries(fleet), []
+    try:
+        last = write_review(fleet, report.parent, report.name) if report else []
+    except OSError as error:
+        Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
+    show_report([*(line for line, _is_red in entries), "", *format_counts(fleet), *last],
+                red={line for line, is_red in entries if is_red})
 
 
 def statistics_of(fleet: Fleet) -> Mapping[str, Any]:
     """Return the result of the module ``set_stats``. Ansible adds up the numbers of all summaries."""
-    counts = {"changes": len(fleet.changes), "losses": sum(line.is_loss for line in fleet.changes),
+    counts = {"changes": len(fleet.entries), "losses": sum(entry.is_loss for entry in fleet.entries),
               "changed_hosts": len(fleet.changed_hosts), "failed_hosts": len(fleet.failed)}
     return {"ansible_stats": {"data": {f"nodenet_review_{name}": count for name, count in counts.items()},
                               "per_host": False, "aggregate": True}}
@@ -124,7 +142,7 @@ def finish_open_reviews() -> None:
     for name in sorted(os.listdir(folder)) if folder.exists() else ():
         review = PlayReview(name)
         fleet = review.read(review.hosts())
-        show_summary(fleet)
+        show_summary(fleet, review.report)
         review.close()
         if refusal := refusal_of(fleet):
             Display().error(refusal)

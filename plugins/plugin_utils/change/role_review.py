@@ -18,6 +18,7 @@ from ansible.utils.display import Display
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.commands.module_exit import LOST_VALUE
 from ..common.report.results import error_of
+from ..common.resolver import resolve
 from ..common.settings import STORED_BEFORE, Variables, prefix_of
 from ..common.task_result import shown_as_skipped
 from .decision import NodePlan
@@ -88,6 +89,7 @@ class HostReview:
             return shown_as_skipped()
         role, review = RoleSteps(self._action, self._variables, record), PlayReview(record.review)
         plan, gate = None, Gate.of(role.variables)
+        folder = resolve(role.variables, "nodenet_dir") if self._is_check else ""
         try:
             if not record.reviewed and not record.error:
                 self._check_modules(role)
@@ -102,6 +104,8 @@ class HostReview:
                 record.results = {}
             with review.locked():
                 record.save()
+                if folder:
+                    review.save_in(folder, role.name)
                 if plan:
                     review.add(self._host, plan, gate)
                 elif record.error:
@@ -129,6 +133,7 @@ class HostReview:
             modules = NodeModules(self._action, self._variables, "")
             modules.sent.update({module: step.sent for module, step in known.items()})
             outlook = modules.outlook(results, is_gate)
+            results = modules.with_causes(results, outlook)
         return NodePlan(results, outlook)
 
     def summarise(self) -> dict[str, Any]:
@@ -151,7 +156,7 @@ class HostReview:
         # The first play has shown the changes of all hosts.
         is_shown = fleet is own or bool(refusal)
         if is_shown:
-            show_summary(fleet)
+            show_summary(fleet, review.report)
         for record in records:
             self._note_verdict(record, fleet, refusal)
         review.close(role if self._is_check and not refusal else "")

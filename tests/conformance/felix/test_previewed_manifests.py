@@ -28,7 +28,7 @@ LINES = {
     "r12": ("Installation default.*the operator derives Calico's pools", False),
     "r13": ("198.51.100.0/24.*no longer count as the outside", False),
     "r14": ("exclusions pools_and_hosts → pools on node1", False),
-    "r15": ("10.96.0.0/12 is blocked", False),
+    "r15": ("blocked range 10.96.0.0/12 is added", False),
     "r16": (r"interface_filter not set → eth\+", False),
 }
 #: Felix fails, although no connection of the probes that worked does.
@@ -61,8 +61,8 @@ def test_what_breaks_has_a_line_and_nothing_else_is_red(name, tmp_path):
 @pytest.mark.slow
 def test_host_bits_end_all_blocks(tmp_path):
     _case, report = preview_of("r06", tmp_path)
-    blocks = [line for line in sentences(report) if re.match(r"[\d./]+ is", line)]
-    assert len(blocks) == 3 and all("is no longer blocked" in line for line in blocks)
+    (blocks,) = [line for line in report["changes"] if line["text"].startswith("blocked ranges")]
+    assert len(blocks["subjects"]) == 3 and " are removed from " in blocks["text"]
 
 
 @pytest.mark.parametrize(("name", "error"), [

@@ -292,8 +292,8 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
     variables = {**PLAN, "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True, "node_persistence": False,
                  "nodenet_max_service_loss_percent": 50}
     planned = fleet.playbook("plan", **variables).ok()
-    assert "masquerade_all false → true" in planned.flat
-    assert "rules +1 endpoints: default/web0:http moved on node[1-2]" in planned.flat
+    assert "kube_nat_masquerade_all: false → true" in planned.flat
+    assert "endpoints: default/web0:http moved on node[1-2]" in planned.flat
     shutil.rmtree(fleet.folder / ".nodenet/snapshots")
 
     before = fleet.saves()

@@ -46,8 +46,8 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     planned = fleet.playbook("plan").ok()
     assert fleet.saves() == before
     assert stored_files(fleet) == {"cache/HASH.json.gz"}
-    line = r"^node\[1-2\]  kube_nat_chains  chains \+\d+ ~\d+, rules \+\d+, configuration$"
-    assert re.search(line, planned.stdout, re.MULTILINE)
+    line = r"^\| node\[1-2\] \| kube_nat_chains \| chains \+\d+ ~\d+, rules \+\d+, configuration \|$"
+    assert re.search(line, (fleet.folder / ".nodenet/plan.md").read_text(), re.MULTILINE)
     assert "3 nodes: 3 to change, 0 unchanged" in planned.stdout
     # The diff is in plan.md, not in the output.
     assert "--dport 80" not in planned.text
@@ -85,7 +85,7 @@ def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) 
     try:
         planned = fleet.playbook("plan").failed("node2: no plan")
         assert re.search(r"^node2 +FAILED +unreachable: .*no network namespace", planned.stdout, re.M)
-        assert re.search(r"^node\[1,3\] +kube_nat_chains  chains", planned.stdout, re.M)
+        assert re.search(r"^ +\+ Service default/web0: .* node\[1,3\]$", planned.stdout, re.M)
         plan = fleet.read(".nodenet/plan.json")
         assert (plan["hosts"].keys(), plan["failed"].keys()) == ({"node1", "node3"}, {"node2"})
     finally:

@@ -72,9 +72,8 @@ def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, na
 def test_a_host_that_is_no_node_stands_first_in_the_plan(fleet: Fleet) -> None:
     configure(fleet, node_name="{{ inventory_hostname }}")
     lines = fleet.playbook("plan").ok().stdout.splitlines()
-    header = next(at for at, line in enumerate(lines) if line.startswith("nodes "))
-    assert lines[header - 1].startswith("WARNING (db1): not a Node of the cluster.")
-    assert lines[header + 1].startswith("db1 ")
+    first = next(at for at, line in enumerate(lines) if line.startswith("WARNING (db1): not a Node of the cluster."))
+    assert lines[first - 1] == ""
     assert (fleet.folder / ".nodenet/plan.md").read_text().splitlines()[4].startswith("> **Warning:** db1: not a Node")
     page = (fleet.folder / ".nodenet/plan.html").read_text()
     assert page.index("db1</span>: not a Node of the cluster") < page.index("<main>")

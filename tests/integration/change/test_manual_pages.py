@@ -34,6 +34,13 @@ def test_the_page_runs_as_written(name, tmp_path):
         assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_the_review_of_the_readme_runs_as_written(tmp_path):
+    page = f"<!-- setup: . {TOP}/tests/support/readme_nodes.sh -->\n{(TOP / 'README.md').read_text(encoding='utf-8')}"
+    assert [printed for _block, printed in wrong_outputs(page, tmp_path)] == []
+
+
 def test_each_page_with_marked_blocks_is_listed():
     marked = {path.name for path in (TOP / "docs").glob("*.md") if blocks_of(path.read_text(encoding="utf-8"))}
     assert marked == set(PAGES)

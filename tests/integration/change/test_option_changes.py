@@ -68,8 +68,9 @@ def test_rules_tell_old_options_and_nothing_is_guessed(host, mode):
     assert planned(host, **options, masquerade_all=True) == [("masquerade_all", False, True)]
     assert planned(host, **{**options, "detect_local": {"cidrs": ["10.1.0.0/16"]}}) == [
         ("detect_local", {"cidrs": ["10.244.0.0/16"]}, {"cidrs": ["10.1.0.0/16"]})]
-    # Rules have the addresses of the node, not the networks that selected them.
-    assert planned(host, **{**options, "nodeport_addresses": ["192.0.2.0/24"]}, node_addresses=["192.0.2.1"]) == []
+    # Rules have the addresses of the node, not the networks that selected them. The record of the last run has these.
+    assert planned(host, **{**options, "nodeport_addresses": ["192.0.2.0/24"]}, node_addresses=["192.0.2.1"]) == [
+        ("node_addresses", None, ["192.0.2.1"]), ("nodeport_addresses", ["127.0.0.0/8"], ["192.0.2.0/24"])]
 
 
 def test_the_last_applied_configuration_tells_other_options(host, tmp_path):
@@ -80,8 +81,8 @@ def test_the_last_applied_configuration_tells_other_options(host, tmp_path):
     loops = {"module": service_loop_block, "cidrs": ["10.96.0.0/12"], "families": ["ipv4"], **stored}
     write(host, **loops)
     assert planned(host, **loops, action="reject") == [("action", "drop", "reject")]
-    # Runs that do not store their configuration may have changed the rules since.
-    assert planned(host, **{**loops, "remember": False}, action="reject") == []
+    # Runs that do not store their configuration may have changed the rules since. Each records what it was given.
+    assert planned(host, **{**loops, "remember": False}, action="reject") == [("action", None, "reject")]
 
 
 @pytest.mark.slow

@@ -142,13 +142,14 @@ def test_a_window_with_six_edits_has_short_lines(window):
                         calico_nat_masq_pools=edited)
     lost = "its pods lose the outside, unless that has a route to them"
     assert sorted(lines, key=lambda line: (not line[1], line[0])) == [
-        ("default/shop: port 80 → 8000; clients of port 80 fail on node[1-3]", True),
-        (f"pool 10.245.0.0/16 is no longer masqueraded on node[1-3]; {lost}", True),
+        ("Service default/shop: ports 80 → 8000 on node[1-3]; 10.96.0.50:80, 198.51.100.130:80: removed; clients fail",
+         True),
+        (f"pool 10.245.0.0/16: masqueraded → not masqueraded on node[1-3]; {lost}", True),
         (f"pool 10.246.0.0/16 is removed from node[1-3]; {lost}", True),
-        ("198.51.100.128/25 is no longer blocked on node[1-3]", False),
-        (f"floating IP {FLOATING} moves from node1 to node2. nothing on the nodes routes it to node2. Check that the "
+        ("blocked range 198.51.100.128/25 is removed from node[1-3]", False),
+        (f"floating IP {FLOATING}: node1 → node2. nothing on the nodes routes it to node2. Check that the "
          "network does", False),
-        ("pool 10.247.0.0/16 is added on node[1-3], with masquerading; its addresses no longer count as the outside",
+        ("pool 10.247.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside",
          False)]
 
 
@@ -165,7 +166,7 @@ def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(wi
     window.set([], kube_nat_refuse=["losses"], nodenet_serial="100%")
     fleet.playbook("plan").failed(f"accept it with: -e nodenet_accept={FLOATING}")
     run = fleet.playbook("apply", "-e", f"nodenet_accept={FLOATING},shop/typo", nodenet_plan=".nodenet/plan.json").ok()
-    assert f"LOSS (accepted): floating IP {FLOATING}" in run.text and "'shop/typo' is accepted, but" in run.text
+    assert f"LOSS (accepted) - floating IP {FLOATING}" in run.text and "'shop/typo' is accepted, but" in run.text
     window.set(["node1"], nodenet_serial="100%")
     fleet.playbook("apply").ok()
     # On node1 alone, a move looks like that removal.

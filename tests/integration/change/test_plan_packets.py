@@ -2,20 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 """A plan names exactly the real connections whose fate or source address a run of all four modules changes.
-A line of its summary is red exactly if connections break.
 
-``NODENET_PLAN_ROUNDS=500`` runs that many rounds of each test.
+``NODENET_PLAN_ROUNDS=500`` runs that many rounds.
 """
 
 from __future__ import annotations
 
-import copy
 import errno
-import ipaddress
 import itertools
 import os
 import random
-import re
 import select
 import socket
 import struct
@@ -30,16 +26,9 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
-from support import random_windows
 from support.builders import endpoint, endpoint_slice, service
 from support.connections import LONG
 from support.plan_reader import Connection, Reader
-from support.window_network import NODES, WindowNetwork, version_of
-from support.window_network import PODS as PODS_OF_NODES
 from support.wired_node import HOST, NODE, NODE2, OUTSIDE, POD_NETWORK, REMOTE, ROUTED, run_ip, wired_node
 
 ROUNDS_OF_A_SEED = 10
@@ -236,139 +225,3 @@ def problems_of(traffic, reader, before, after, mode, dataplane):
             # An endpoint that reaches itself is always masqueraded, which a plan does not list as an exception.
             if answer and fate == before[connection] and receivers != {connection.source}:
                 yield f"{connection} stays {fate}, but the plan has {text}"
-
-
-MODULES = {module.__name__.rpartition(".")[2]: module for module in INPUTS}
-ATTEMPTS = list(random_windows.attempts())
-
-
-class Windows:
-    """Plans and applies inventories on two nodes, with the steps of the playbooks."""
-
-    def __init__(self, stack, mode, dataplane):
-        self.network, self._applied = WindowNetwork(stack), {host: {} for host in NODES}
-        self._usual = {name: {"backend": "nft", "state_dir": "/nonexistent/plan",
-                              **({"mode": mode} if name == "kube_nat_chains" else {"dataplane": dataplane})}
-                       for name in MODULES}
-
-    def plan(self, inventory, folder):
-        """Return what a plan says about all nodes, and whether apply refuses its losses on some node."""
-        plans = {host: self._plan_node(inventory, host) for host in NODES}
-        fleet, is_refused = self._judge(plans, folder, [])
-        red = {subject for line in fleet.changes if line.is_loss for subject in line.subjects}
-        assert red == {harm.subject for harm in fleet.verdict.refused}
-        accepting, stays_refused = self._judge(plans, folder, sorted(red))
-        assert not stays_refused and not accepting.verdict.refused and not accepting.verdict.unused
-        assert all(line.is_accepted for line in accepting.changes if line.is_loss)
-        for subject in red:
-            partly, stays_refused = self._judge(plans, folder, sorted(red - {subject}))
-            assert stays_refused and {harm.subject for harm in partly.verdict.refused} == {subject}
-        return fleet, is_refused
-
-    def _judge(self, plans, folder, accepted):
-        gate = Gate(["losses"], accepted)
-        for host, plan in plans.items():
-            plan.record(str(folder), host, gate)
-        fleet = read_fleet(folder, NODES, {})
-        assert not fleet.failed
-        return fleet, any(judge({host: plan.evidence(gate)}, taken_over=fleet.verdict.taken_over).refused
-                          for host, plan in plans.items())
-
-    def apply(self, inventory):
-        for host in NODES:
-            for name, options in self._edited(inventory, host).items():
-                self._run(host, MODULES[name], options)
-            self._applied[host] = inventory.options(host)
-        self.network.route(inventory.routes())
-
-    def _plan_node(self, inventory, host):
-        edited = self._edited(inventory, host)
-        runs = [{"module": name, "options": options} for name, options in edited.items()]
-        if len(edited) > 1:
-            # A summary uses only the joint effects then, and those of each module would double the time of a round.
-            results = {name: {"changed": True} for name in edited}
-        else:
-            results = {name: self._run(host, MODULES[name], options, check=True) | {"diff": []}
-                       for name, options in edited.items()}
-            runs = [run for run in runs if run["module"] != "kube_nat_chains"]
-        outlook = self._run(host, plan_commands, {"runs": runs}, check=True)
-        return NodePlan(results or {"kube_nat_chains": {}}, outlook)
-
-    def _edited(self, inventory, host):
-        return {name: {**options, **self._usual[name]} for name, options in inventory.options(host).items()
-                if options != self._applied[host].get(name)}
-
-    def _run(self, host, module, options, check=False):
-        result = self.network.hosts[host].run_module(module, options, check)
-        assert not result.get("failed"), result["msg"]
-        return result
-
-
-def is_about(text, attempt, inventories):
-    """Return whether a line names the Service of a connection, or a network with its client or its receiver."""
-    if services := re.findall(r"default/(\w+)", text):
-        return attempt.service in services
-    if "pods of the pool" in text:
-        return attempt.host in PODS_OF_NODES or (attempt.host in NODES and "and this node to" in text)
-    targets = {inventory.services[attempt.service]["endpoint"] for inventory in inventories if attempt.service}
-    ends = [attempt.source, attempt.destination,
-            *(random_windows.ENDPOINTS[target][version_of(attempt.source)] for target in targets - {None})]
-    for word in re.findall(r"[0-9a-f]*[.:][0-9a-f.:]+(?:/\d+)?", text):
-        with suppress(ValueError):
-            network = ipaddress.ip_network(word.rstrip(".:"), strict=False)
-            if any(ipaddress.ip_address(end) in network for end in ends):
-                return True
-    return False
-
-
-def wrong_lines(lines, broken, inventories):
-    red = [line.text for line in lines if line.is_loss]
-    # No node knows the hosts beyond the router. A plan can only say that a new pool would cover them.
-    covering = [line.text for line in lines if "no longer count as the outside" in line.text
-                and any(pool in line.text for pool in random_windows.DISABLED_POOLS)]
-    for attempt in broken:
-        if not any(is_about(text, attempt, inventories) for text in (red if attempt.service else red + covering)):
-            yield f"no red line for {attempt}"
-    for text in red:
-        # A plan cannot know that a removed pool has no pods.
-        has_no_pods = any(f"pool {pool} is removed" in text for pool in random_windows.NODE_NETWORK_POOLS)
-        if not has_no_pods and not any(is_about(text, attempt, inventories) for attempt in broken):
-            yield f"nothing breaks of: {text}"
-    for line in lines:
-        if "keep their source" in line.text and "the source changes" in line.text:
-            yield f"a contradiction: {line.text}"
-
-
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize(("seed", "rounds"), [
-    (1002, 2), *(pytest.param(seed, ROUNDS_OF_A_SEED, marks=pytest.mark.slow) for seed in SEEDS)])
-def test_a_line_is_red_exactly_if_connections_break(seed, rounds, tmp_path):
-    chance, kinds, healthy = random.Random(seed), ["iptables", "nftables"], random_windows.Inventory()
-    with ExitStack() as stack:
-        windows, inventory, losses = Windows(stack, kinds[seed % 2], kinds[seed // 2 % 2]), healthy, 0
-        windows.apply(inventory)
-        expected = {attempt for attempt in ATTEMPTS if attempt.port != 8000 and not (
-            attempt.service == "web" and attempt.destination in random_windows.balancer_ips("web"))}
-        end = time.monotonic() + LONG
-        while (before := windows.network.working(ATTEMPTS, 0.1)) != expected:
-            assert time.monotonic() < end, before ^ expected
-        for number in range(rounds):
-            if inventory.is_misleading:
-                windows.apply(inventory := healthy)
-                before = windows.network.working(ATTEMPTS)
-            old, inventory = inventory, copy.deepcopy(inventory)
-            for name, value in copy.deepcopy(vars(healthy)).items():
-                if chance.random() < 0.3:
-                    setattr(inventory, name, value)
-            edits = [inventory.edit(chance) for _edit in range(chance.randint(1, 4))]
-            fleet, is_refused = windows.plan(inventory, tmp_path / str(number))
-            windows.apply(inventory)
-            after = windows.network.working(ATTEMPTS)
-            summary = [line.plain_text for line in fleet.changes]
-            print(f"round {number}: {edits}", *summary, sep="\n  ")
-            problems = list(wrong_lines(fleet.changes, before - after, (old, inventory)))
-            assert not problems, "\n".join([f"round {number}: {edits}", *problems[:5], *summary, f"before: {old}"])
-            has_red_line = any(line.is_loss for line in fleet.changes)
-            assert bool(fleet.verdict.refused) == is_refused == has_red_line, summary
-            before, losses = after, losses + has_red_line
-        assert losses

@@ -164,7 +164,7 @@ def test_a_new_service_gets_the_pods_of_its_deployment(offline):
 def test_a_change_of_the_configuration_shows_the_restart(offline):
     write_cluster(offline, objects(proxy_config()))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "proxy.yml", proxy_config(mode="nftables"))).ok()
-    assert "kube_nat_chains: mode iptables → nftables on node[1-2]" in summary(offline)
+    assert any(text.startswith("kube_nat_chains: mode iptables → nftables on node[1-2]") for text in summary(offline))
     assert "restart" in report(offline) and "\n--A KUBE-SERVICES" in report(offline)
     assert "ipv4 kube-proxy" in report(offline)
 
@@ -173,7 +173,8 @@ def test_a_change_of_the_configuration_shows_the_restart(offline):
 def test_ipvs_mode_has_effects_and_no_rules(offline):
     write_cluster(offline, objects(proxy_config(mode="ipvs")))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "web.yml", endpoint_slice())).ok()
-    assert summary(offline) == ["default/web: no endpoints are left; clients of port 80 fail on node[1-2]"]
+    assert summary(offline) == [
+        "Service default/web: endpoints 1 → 0 on node[1-2]; 10.96.0.10:80: no endpoints are left; clients fail"]
     assert "its rules are not shown" in report(offline)
     assert not re.search("KUBE-S", report(offline) + report(offline, "html"))
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A plan begins with one line for each change across the fleet, and its effects have an operator's words."""
+"""A plan begins with one entry for each edit across the fleet, and its effects have an operator's words."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from support.reports import record
 
 PROXY = {"detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_name": "node1", "families": ["ipv4"],
          "nodeport_addresses": ["0.0.0.0/0"]}
+LOST = "connections no longer reach an endpoint"
 
 
 @pytest.fixture
@@ -37,9 +38,10 @@ def texts(result):
     return [change["text"] for change in result["traffic"]["changes"]]
 
 
-def summary(folder, result):
-    record(folder, "node1", **result)
-    return [(line.sentence, line.is_loss) for line in read_fleet(folder, ["node1"], {}).changes]
+def summary(folder, result, module="kube_nat_chains"):
+    record(folder, "node1", module, **result)
+    return [("; ".join([entry.head, *(effect.text for effect in entry.shown_effects)]), entry.is_loss)
+            for entry in read_fleet(folder, ["node1"], {}).entries]
 
 
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
@@ -50,9 +52,10 @@ def test_a_source_address_that_the_node_lacks(host, tmp_path, dataplane):
     assert texts(planned) == ["pods of the pool 10.244.0.0/16 to the outside: source the address of this node "
                               "(192.0.2.11) → source 192.0.2.99"]
     assert [warning for warning in planned["warnings"] if "192.0.2.99" in warning and "replies go elsewhere" in warning]
-    assert summary(tmp_path, planned) == [(
-        "pods of the pool 10.244.0.0/16 to the outside: the source changes from the node's address to 192.0.2.99 on "
-        "node1. Warning: the node does not have 192.0.2.99, so replies go elsewhere", True)]
+    assert summary(tmp_path, planned, "calico_masq") == [(
+        "calico_masq: nat_outgoing_address not set → 192.0.2.99; pods of the pool 10.244.0.0/16 to the outside: the "
+        "source changes from the node's address to 192.0.2.99 (presumed cause); "
+        "Warning: the node does not have 192.0.2.99, so replies go elsewhere", True)]
     assert "(masqueraded 1)" in host.module(**task, nat_outgoing_address="192.0.2.99", refuse=["masqueraded"])["msg"]
     assert not texts(run(host, check=True, **task, nat_outgoing_address="192.0.2.11"))
 
@@ -95,25 +98,26 @@ def test_a_service_loses_its_node_port_and_its_affinity(host, tmp_path, mode):
     assert closed.endswith("→ the port closes")
     assert re.search("clients keep their endpoint → .*clients do not keep their endpoint", affinity)
     assert summary(tmp_path, planned) == [
-        ("default/web: node port 30080 is removed; clients fail; clients no longer keep their endpoint on node1", True)]
+        ("Service default/web: its old values are unknown; node port 30080: removed; clients fail; "
+         "10.96.0.10:80: clients no longer keep their endpoint", True)]
 
 
 def test_a_new_service_without_endpoints_loses_nothing(host, tmp_path):
     run(host, **PROXY, allow_empty=True, services=[], endpoint_slices=[])
     planned = run(host, check=True, **PROXY, services=[service()], endpoint_slices=[])
     assert summary(tmp_path, planned) == [
-        ("default/web: 10.96.0.10:80 is added; without endpoints, connections are rejected on node1", False)]
+        ("Service default/web; 10.96.0.10:80: added without endpoints, so connections are rejected", False)]
 
 
 @pytest.mark.slow
 def test_a_line_names_each_address_once(host, tmp_path):
     task = {**PROXY, "masquerade_all": True, "endpoint_slices": [endpoint_slice("10.244.1.5")]}
     run(host, **task, services=[service(externalIPs=["198.51.100.2", "198.51.100.3"])])
-    for addresses, text in (([], "198.51.100.2:80, 198.51.100.3:80 are removed; clients fail"),
+    for addresses, text in (([], "198.51.100.2:80, 198.51.100.3:80: removed; clients fail"),
                             (["198.51.100.3", "198.51.100.4"],
-                             "address 198.51.100.2 → 198.51.100.4; clients of address 198.51.100.2 fail")):
+                             "198.51.100.2:80: removed; clients fail; 198.51.100.4:80: added")):
         planned = run(host, check=True, **task, services=[service(externalIPs=addresses)])
-        assert summary(tmp_path, planned) == [(f"default/web: {text} on node1", True)]
+        assert summary(tmp_path, planned) == [(f"Service default/web: its old values are unknown; {text}", True)]
 
 
 @pytest.fixture(params=["iptables", "nftables"])
@@ -127,19 +131,19 @@ def test_three_jobs_in_one_window(window):
     lines = window.plan(["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
                         calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
     assert lines == [
-        ("203.0.113.0/24 is blocked on node[1-3]: forwarded traffic to it is dropped", True),
-        ("floating IP 198.51.100.10 moves from node1 to node2. nothing on the nodes routes it to node2. Check that the "
+        ("blocked range 203.0.113.0/24 is added on node[1-3]; forwarded traffic to it is dropped", True),
+        ("floating IP 198.51.100.10: node1 → node2. nothing on the nodes routes it to node2. Check that the "
          "network does", False),
-        ("pool 10.245.0.0/16 is added on node[1-3], with masquerading; its addresses no longer count as the outside. "
+        ("pool 10.245.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside. "
          "it is outside kube-proxy's cluster CIDR 10.244.0.0/16, so Services treat its pods as external clients",
          False),
-        ("10.96.0.0/12 is blocked on node[1-3]: unused addresses and ports are dropped, and Services keep working",
-         False)]
+        ("blocked range 10.96.0.0/12 is added on node[1-3]; unused addresses and ports are dropped, and Services keep "
+         "working", False)]
     markdown, page = ((window.fleet.folder / f".nodenet/plan.{suffix}").read_text() for suffix in ("md", "html"))
-    for report, details in ((window.output, "calico_masq  "), (markdown, "| nodes"), (page, "<nav")):
+    for report, details in ((window.output, "3 nodes: "), (markdown, "| nodes"), (page, "<nav")):
         beginning = report[:report.rindex(details)]
-        assert "floating IP 198.51.100.10 moves from node1 to node2" in beginning
-        assert beginning.lower().count("loss:") == 1
+        assert "floating IP 198.51.100.10: node1 → node2" in beginning
+        assert len(re.findall("(?m)^LOSS |Loss:", beginning)) == 1
     red_cards = re.findall(r'<h3>([^<]*)</h3>\s*<span class="badge harmful">', page)
     assert red_cards == ["blocked range 203.0.113.0/24"]
 
@@ -149,13 +153,13 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
     assert window.plan(["node1", "node2"]) == [
         (f"floating IP {FLOATING} is added on node2. 2 nodes will have it: node[1-2]", False)]
     assert window.plan([]) == [
-        (f"floating IP {FLOATING} is removed from node1. no node of this plan will have it", True)]
+        (f"floating IP {FLOATING} is removed from node1; {LOST}. no node of this plan will have it", True)]
     third = window.fleet.nodes["node3"]
     third.ip("route", "add", FLOATING, "via", "192.0.2.11")
     assert window.plan(["node2"]) == [
-        (f"floating IP {FLOATING} moves from node1 to node2. the route on node3 leads it to node1", True)]
+        (f"floating IP {FLOATING}: node1 → node2; {LOST} on node1. the route on node3 leads it to node1", True)]
     third.ip("route", "replace", FLOATING, "via", "192.0.2.12")
-    assert window.plan(["node2"]) == [(f"floating IP {FLOATING} moves from node1 to node2", False)]
+    assert window.plan(["node2"]) == [(f"floating IP {FLOATING}: node1 → node2", False)]
     assert window.plan(["node1"]) == []
 
 
@@ -163,7 +167,7 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
 def test_a_floating_ip_on_nodes_with_many_routes(window):
     routes = "".join(f"route add 172.16.{number // 250}.{number % 250} via 192.0.2.1\n" for number in range(1001))
     second, third = window.fleet.nodes["node2"], window.fleet.nodes["node3"]
-    moves = f"floating IP {FLOATING} moves from node1 to node2"
+    moves = f"floating IP {FLOATING}: node1 → node2; {LOST} on node1"
     for host in (second, third):
         host.exec("ip", "-batch", "-", text=f"{routes}route add {FLOATING} via 192.0.2.11\n")
     assert window.plan(["node2"]) == [(f"{moves}. the route on node2 leads it to node1", True)]

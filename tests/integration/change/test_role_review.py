@@ -15,13 +15,13 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
 from support.change_window import FLOATING, POOL, Window
-from support.fleet import TOP, Fleet
+from support.fleet import Fleet
 from support.playbooks import PlaybookRun, run_playbook
 from support.random_windows import Inventory
 from support.window_network import NODES, WindowNetwork
 
 pytestmark = pytest.mark.slow
-MOVES = f"floating IP {FLOATING} moves from node1 to node2"
+MOVES = f"floating IP {FLOATING}: node1 → node2"
 NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
 REFUSES = {"node_refuse": ["losses"]}
 
@@ -39,9 +39,9 @@ def site(fleet, *options, play=None, **variables):
 
 
 def summaries(run):
-    """Return the lines of each summary: the changes, the table with its warnings, and the number of nodes."""
-    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)+\n)?((?:WARNING.*\n)*nodes +module +changes\n(?:.+\n)+\n\d+ nodes?: .*)"
-    return [(changes + table).splitlines() for changes, table in re.findall(pattern, run.stdout)]
+    """Return the lines of each summary: the entries, failures and warnings, and the number of nodes."""
+    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:\d+ edits?.*\n)?\d+ nodes?: .*)"
+    return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(pattern, run.stdout)]
 
 
 def set_host(fleet, host, **variables):
@@ -54,17 +54,18 @@ def set_window(window, floating_hosts, **variables):
     window.set(floating_hosts, node_cluster="cluster.json", **variables)
 
 
-def test_the_review_of_the_readme(window):
+def test_the_role_shows_and_saves_the_summary_of_a_plan(window):
     set_window(window, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
                calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
-    run = site(window.fleet, "--check", "--diff", **REFUSES).failed("Losses are refused: 203.0.113.0/24 is blocked")
+    run = site(window.fleet, "--check", "--diff", nodenet_dir="saved", **REFUSES)
+    run.failed("Losses are refused: blocked range 203.0.113.0/24")
     [summary] = summaries(run)
     assert [summary] == summaries(window.fleet.playbook("plan").ok())
     assert "What changes for connections" not in run.stdout
     assert "+-A cali-cidr-block" in run.stdout
-    shown = (TOP / "README.md").read_text().partition("```text\n")[2].partition("```")[0]
-    for part in shown.split("…"):
-        assert " ".join(part.split()) in " ".join(" ".join(summary).split()), "\n".join(summary)
+    saved = window.fleet.folder / "saved"
+    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md"]
+    assert window.fleet.read("saved/review.json")["entries"] == window.fleet.read(".nodenet/plan.json")["entries"]
     counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
     assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",
                       "nodenet_review_failed_hosts": "0"}
@@ -87,7 +88,7 @@ def test_a_real_run_refuses_losses_as_the_summary_does(window):
     set_host(fleet, "node1", **REFUSES)
     run = site(fleet).ok()
     assert run.count("changed") == {"node1": 1, "node2": 1, "node3": 0}
-    assert summaries(run)[0][0].startswith(MOVES)
+    assert summaries(run)[0][0] == f"~ {MOVES}"
     assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
 
 
@@ -97,7 +98,7 @@ def test_all_batches_have_one_summary_that_names_the_failed_hosts(window):
     include = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
     run = site(window.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
     [summary] = summaries(run)
-    assert summary[0].startswith(f"floating IP {FLOATING} is added on node2")
+    assert summary[0] == f"+ floating IP {FLOATING} node2"
     assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(summary))
     assert summary[-1] == "3 nodes: 1 to change, 1 unchanged, 1 failed"
     assert '"nodenet_review_failed_hosts": 1' in run.stdout
@@ -108,7 +109,7 @@ def test_a_floating_ip_moves_across_batches(window, keywords):
     fleet, warning = window.fleet, "cannot judge the losses of all hosts before its first write"
     set_window(window, ["node2"], node_kube_nat=False, **REFUSES)
     [summary] = summaries(site(fleet, "--check", play=keywords).ok())
-    assert summary[0].startswith(MOVES)
+    assert summary[0] == f"~ {MOVES}"
     if "serial" in keywords:
         site(fleet, play=keywords).failed(f"With serial, this run {warning}", "tasks_from: review")
     play = {"hosts": "nodes", "gather_facts": False}
@@ -144,7 +145,7 @@ def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
                calico_nat_state_dir="{{ node_state_dir }}")
     set_host(window.fleet, "node2", calico_nat_masq_pools=[{**POOL, "masquerade": False}])
     role = {"role": "metal.nodenet.calico_nat", "when": "inventory_hostname != 'node1'"}
-    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16 is no")
+    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16: mas")
     [summary] = summaries(run)
     assert summary[-1] == "2 nodes: 2 to change, 0 unchanged"
     assert run.count("failed") == {"node1": 0, "node2": 1, "node3": 1}
@@ -153,8 +154,7 @@ def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
 def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has_a_reason(window):
     set_window(window, ["node2"], node_persistence=True, persistence_units="never", **REFUSES)
     run = site(window.fleet, "--check", "--diff", "--skip-tags=calico_nat", "--limit=node1").ok()
-    assert summaries(run) == [["no connection changes on node1", "", "nodes  module           changes",
-                               "node1  kube_nat_chains  configuration", "", "1 node: 1 to change, 0 unchanged"]]
+    assert summaries(run) == [["no connection changes on node1", "", "1 node: 1 to change, 0 unchanged"]]
     assert "# The last-applied configuration changes" in run.stdout
     assert "the node agent of this version is installed" in run.stdout
 
@@ -190,5 +190,5 @@ def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind)
             planned, checked = fleet.playbook("plan", **REFUSES), site(fleet, "--check", "--diff", **REFUSES)
             [summary] = summaries(planned)
             assert summaries(checked) == [summary], edits
-            assert summary[0].split()[0] != "nodes", "the summary has no change"
+            assert "edit" in summary[-2], "the summary has no edit"
             assert bool(checked.code) == bool(planned.code) == summary[0].startswith("LOSS"), checked.text

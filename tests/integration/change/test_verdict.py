@@ -174,7 +174,7 @@ def test_each_of_many_losses_has_its_name(nodes):
     assert not nodes.fleet(plans, names).verdict.refused
     fleet = nodes.fleet(plans, [*names[:-1], "shop/typo"])
     assert [harm.subject for harm in fleet.verdict.refused] == names[-1:]
-    assert sorted(line.label for line in fleet.changes) == ["Loss", "Loss (accepted)"]
+    assert sorted(entry.label for entry in fleet.entries) == ["Loss", "Loss (accepted)"]
     assert [text.partition(",")[0] for text in fleet.warnings] == ["'shop/typo' is accepted"]
 
 

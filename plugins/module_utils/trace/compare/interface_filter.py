@@ -9,39 +9,77 @@ Classes of packets do not distinguish interfaces. So any filter seems to end it,
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 
 from ..evaluate.path import trace
 from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
-from ..model.ranges import Ranges, interface_names, union
+from ..model.describe import describe_interfaces
+from ..model.ranges import ANY, Ranges, interface_names, intersect, only, subtract, union
 from ..model.rules import UNKNOWN
-from .classes import Outcome, changed_classes
+from .classes import Outcome, Shares, changed_classes
 from .difference import TrafficChange
 from .effects import Effect, effects
-from .pools import MASQUERADED_POOLS
+from .pools import MASQUERADED_POOLS, Pools
 from .traffic import RulesChange
 
 _filter_in = re.compile(r'(?:^| )(?:-o|oifname) "?([^ "]+)').search
 
 
-def on_exits(changes: Iterable[TrafficChange], rules: RulesChange, summaries: Summaries) -> Iterator[TrafficChange]:
+def on_exits(changes: Sequence[TrafficChange], rules: RulesChange, summaries: Summaries) -> Iterator[TrafficChange]:
     """Yield the changes that happen on the node's interfaces. If these are unknown, so is the effect of the filter.
 
     Raises ``NetfilterError`` if the budget is used up.
     """
     allowed, exits = _filtered_interfaces(rules.after), rules.surroundings.exits
+    had_filter = bool(exits) and bool(_filtered_interfaces(rules.before))
     for change in changes:
-        if not allowed or not _ends_masquerading(change) or _remains(change, exits or allowed, rules, summaries):
+        if (had_filter and _is_off_route(change, change.before, rules.before, rules, summaries)) or (
+                allowed and _is_off_route(change, change.after, rules.after, rules, summaries)):
+            continue
+        if had_filter and effects(change.before, change.after) == (Effect.MASQUERADED,):
+            if _remains(Effect.MASQUERADED, change, exits, rules, summaries):
+                yield change
+        elif not (allowed and _ends_masquerading(change)) or _remains(
+                Effect.UNMASQUERADED, change, exits or allowed, rules, summaries):
             yield change
         elif not exits:
             yield change._replace(after={Outcome(UNKNOWN): 1.0})
 
 
+def _is_off_route(change: TrafficChange, shares: Shares, side: RuleSet, rules: RulesChange,
+                  summaries: Summaries) -> bool:
+    """Return whether connections keep their source only on interfaces that do not lead to their endpoint."""
+    pools = rules.pools or Pools.of(side)
+    for outcome in shares:
+        if outcome.new_source or only(outcome.address) is None or intersect(outcome.address, pools.all):
+            continue
+        if links := rules.surroundings.links_to(outcome.address):
+            ends = trace(side, change.who.packets._replace(out_interface=links), change.from_node, summaries=summaries)
+            sources = [end.branch.new_source for end in ends if end.branch.packets.destination == outcome.address]
+            if sources and all(sources):
+                return True
+    return False
+
+
+class FilterChange:
+    """The interfaces with routes on which a new filter ends or begins masquerading."""
+
+    def __init__(self, rules: RulesChange) -> None:
+        old, new = (intersect(_filtered_interfaces(side) or ANY, rules.surroundings.exits)
+                    for side in (rules.before, rules.after))
+        self._interfaces = {Effect.UNMASQUERADED: subtract(old, new), Effect.MASQUERADED: subtract(new, old)}
+
+    def interfaces(self, its_effects: Sequence[Effect]) -> str:
+        """Return those on which connections have these effects; usually empty."""
+        names = self._interfaces.get(its_effects[0])
+        return describe_interfaces(names) if names else ""
+
+
 def _filtered_interfaces(rules: RuleSet) -> Ranges:
     """Return the interfaces that Calico masquerades on; empty if it has no filter."""
-    matches = (_filter_in(rule) for model in rules.models.values() for texts in model.chains.values()
-               for rule in texts if MASQUERADED_POOLS[0] in rule)
+    matches = (_filter_in(rule) for model in rules.models.values() for name, texts in model.chains.items()
+               if "cali" in name for rule in texts if MASQUERADED_POOLS[0] in rule)
     return union(interface_names(re.sub(r"\*$", "+", match[1])) for match in matches if match)
 
 
@@ -49,9 +87,10 @@ def _ends_masquerading(change: TrafficChange) -> bool:
     return Effect.UNMASQUERADED in effects(change.before, change.after)
 
 
-def _remains(change: TrafficChange, interfaces: Ranges, rules: RulesChange, summaries: Summaries) -> bool:
-    """Return whether masquerading also ends for the connections that leave on these interfaces."""
+def _remains(effect: Effect, change: TrafficChange, interfaces: Ranges, rules: RulesChange,
+             summaries: Summaries) -> bool:
+    """Return whether the connections that leave on these interfaces have an effect, too."""
     packets = change.who.packets._replace(out_interface=interfaces)
     old, new = (trace(side, packets, change.from_node, summaries=summaries) for side in (rules.before, rules.after))
-    return any(Effect.UNMASQUERADED in effects(before, after)
+    return any(effect in effects(before, after)
                for _who, before, after in changed_classes(summaries.diagrams, packets, old, new))

@@ -11,11 +11,12 @@ from typing import Any, NamedTuple
 
 from ..evaluate.rule_set import RuleSet
 from ..model.actions import NODE_ADDRESS
-from ..model.describe import describe_endpoint, networks
-from ..model.ranges import Ranges, intersect, only, subtract
+from ..model.describe import LOCALHOST, describe_endpoint, networks
+from ..model.ranges import Ranges, intersect, only, subtract, union
 from ..model.rules import ACCEPT
 from ..model.values import LOOPBACK, address_and_port, network_ranges
 from .classes import Outcome, Shares
+from .difference import TrafficChange
 from .effects import Effect, has_affinity, new_sources, result_of
 
 #: Of longer lists, only the endpoints that change are named.
@@ -119,6 +120,17 @@ class Side(NamedTuple):
 def own_addresses(rules: RuleSet) -> Ranges:
     """Return the addresses that masquerading can choose from."""
     return subtract(subtract(rules.local, LOOPBACK[rules.family]), _LINK_LOCAL)
+
+
+def node_port_addresses(rules: RuleSet, changes: Sequence[TrafficChange]) -> dict[str, list[str]]:
+    """Return the field ``node_addresses`` if the node begins or ceases to translate a node port on some addresses."""
+    if any({result_of(outcome) for outcome in change.before} ^ {result_of(outcome) for outcome in change.after}
+           != {Effect.DELIVERED, Effect.UNTRANSLATED} for change in changes):
+        return {}
+    addresses = intersect(union(change.who.packets.destination for change in changes), rules.local)
+    names = [LOCALHOST] if intersect(addresses, LOOPBACK[rules.family]) else []
+    names += networks(rules, intersect(addresses, own_addresses(rules)))
+    return {"node_addresses": names or list(networks(rules, addresses))}
 
 
 def foreign_address(rules: RuleSet, source: str) -> Ranges:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from ...netfilter.errors import NetfilterError
@@ -23,18 +24,18 @@ from .classes import Outcome, Shares, differs_for_others
 from .deciding_chains import chains_by_receiver
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
-from .effects import Effect, effects, result_of
+from .effects import OF_SOURCES, Effect, effects, result_of
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
-from .interface_filter import on_exits
+from .interface_filter import FilterChange, on_exits
 from .losses import Failure, LossJudge, Part
-from .outcomes import Side, as_masquerading
+from .outcomes import Side, as_masquerading, node_port_addresses
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
 
 _MAX_CHANGES = 100
 
 
-class _Row(NamedTuple):
+class Row(NamedTuple):
     """Connections to one destination that change in the same way."""
 
     family: str
@@ -47,7 +48,7 @@ class _Row(NamedTuple):
     after: frozenset[object]
 
 
-class _Content(NamedTuple):
+class RowContent(NamedTuple):
     """The connections of a row."""
 
     comparison: _Comparison
@@ -84,11 +85,16 @@ class _Comparison:
         self.destinations = Destinations(rules)
         self.judge = LossJudge(rules, self.destinations)
 
-    def content(self, row: _Row, changes: Sequence[TrafficChange]) -> _Content:
+    @cached_property
+    def filter(self) -> FilterChange:
+        """What happens to Calico's interface filter."""
+        return FilterChange(self.rules)
+
+    def content(self, row: Row, changes: Sequence[TrafficChange]) -> RowContent:
         """Return the changes of a row with their failures."""
         failing = [(part, change.from_node) for change in changes
                    for part in self.judge.failing_parts(change, row.service)]
-        return _Content(self, changes, [pair for pair in failing if pair[0].is_loss] or failing)
+        return RowContent(self, changes, [pair for pair in failing if pair[0].is_loss] or failing)
 
     def trace(self, rules: RuleSet, packets: Packets, from_node: bool = False) -> list[End]:
         """Return the ends of connections with their steps; none if that exceeds a limit."""
@@ -115,42 +121,50 @@ def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
     ``service_of`` returns the service that a rule names; empty if it names none. ``limit``: how many destinations are
     compared in each address family.
     """
-    budget = budget or Budget(MOST_STEPS)
-    try:
-        comparisons = [_Comparison(rules, service_of, limit, budget) for rules in changes]
-    except NetfilterError as error:
-        return {"count": 0, "complete": False, "unfinished": str(error), "losses": 0, "effects": {}, "changes": []}
-    rows = [(row, comparison.content(row, its_changes)) for comparison in comparisons
-            for row, its_changes in _rows(comparison).items()]
-    rows.sort(key=lambda pair: (not pair[1].is_loss, list(Effect).index(pair[0].effects[0]), pair[0].service,
-                                pair[0].place.text))
-    described = [_change(row, content) for row, content in rows[:_MAX_CHANGES]]
-    unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), "")
+    rows, comparisons, error = compared_rows(changes, service_of, limit, budget)
+    described = [describe_row(row, content) for row, content in rows[:_MAX_CHANGES]]
+    unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), error)
     traffic: TrafficEffects = {
         "count": len(rows), "complete": not unfinished, "unfinished": unfinished,
         "losses": sum(content.is_loss for _row, content in rows),
         "effects": dict(Counter(effect.value for row, _content in rows for effect in row.effects)),
         "changes": described}
-    if unlisted := _needed_by_verdict(rows[_MAX_CHANGES:]):
+    if unlisted := [describe_row(*pair, has_chains=False) for pair in listed_rows(rows)[_MAX_CHANGES:]]:
         traffic["unlisted"] = unlisted
     return traffic
 
 
-def _needed_by_verdict(rows: Iterable[tuple[_Row, _Content]]) -> list[dict[str, Any]]:
-    return [_change(row, content, has_chains=False) for row, content in rows
-            if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects]
+def compared_rows(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int,
+                  budget: Budget | None = None) -> tuple[list[tuple[Row, RowContent]], list[_Comparison], str]:
+    """Return the rows, the most harmful first, their comparisons, and an error. See :func:`traffic_of`."""
+    budget = budget or Budget(MOST_STEPS)
+    try:
+        comparisons = [_Comparison(rules, service_of, limit, budget) for rules in changes]
+    except NetfilterError as error:
+        return [], [], str(error)
+    rows = [(row, comparison.content(row, its_changes)) for comparison in comparisons
+            for row, its_changes in _rows(comparison).items()]
+    rows.sort(key=lambda pair: (not pair[1].is_loss, list(Effect).index(pair[0].effects[0]), pair[0].service,
+                                pair[0].place.text))
+    return rows, comparisons, ""
 
 
-def _rows(comparison: _Comparison) -> dict[_Row, list[TrafficChange]]:
+def listed_rows(rows: Sequence[tuple[Row, RowContent]]) -> list[tuple[Row, RowContent]]:
+    """Return the first rows, and those of the others that a verdict needs."""
+    return [*rows[:_MAX_CHANGES], *((row, content) for row, content in rows[_MAX_CHANGES:]
+                                    if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects)]
+
+
+def _rows(comparison: _Comparison) -> dict[Row, list[TrafficChange]]:
     """Return the changes by row. Those in one row differ only in the sources of the connections."""
-    rows: dict[_Row, list[TrafficChange]] = {}
+    rows: dict[Row, list[TrafficChange]] = {}
     for change, service in comparison.destinations.merged(_named(comparison)):
         packets = change.who.packets
         is_service_address = bool(service) or comparison.destinations.are_service_addresses(packets.destination)
         has_no_host = is_service_address and not intersect(packets.destination, comparison.rules.before.local)
         its_effects = effects(change.before, change.after, has_no_host)
         protocol = packets.protocol if only(packets.protocol) is not None else ()
-        row = _Row(comparison.rules.before.family, service, protocol, comparison.destinations.place(change, service),
+        row = Row(comparison.rules.before.family, service, protocol, comparison.destinations.place(change, service),
                    its_effects, _concerned(change.before, its_effects), _concerned(change.after, its_effects))
         rows.setdefault(row, []).append(change)
     _join_parts(rows, comparison.destinations)
@@ -167,9 +181,9 @@ def _concerned(shares: Shares, its_effects: Sequence[Effect]) -> frozenset[objec
     return frozenset((key, round(percent)) for key, percent in percents.items())
 
 
-def _join_parts(rows: dict[_Row, list[TrafficChange]], destinations: Destinations) -> None:
+def _join_parts(rows: dict[Row, list[TrafficChange]], destinations: Destinations) -> None:
     """Replace rows by one for a wider destination, if that changes in the same way, or if they make it up."""
-    parts: dict[_Row, list[_Row]] = {}
+    parts: dict[Row, list[Row]] = {}
     for row in rows:
         if row.place.wider:
             parts.setdefault(row._replace(place=row.place.wider), []).append(row)
@@ -256,7 +270,8 @@ def _services_of_paths(comparison: _Comparison, rules: RuleSet, change: TrafficC
             for _verdict, branch in comparison.trace(rules, change.who.packets, change.from_node)}
 
 
-def _change(row: _Row, content: _Content, has_chains: bool = True) -> dict[str, Any]:
+def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict[str, Any]:
+    """Return an item of ``changes``."""
     comparison, changes, _failing = content
     rules, first = comparison.rules, changes[0]
     old, new = comparison.sides(first, row.place)
@@ -271,7 +286,8 @@ def _change(row: _Row, content: _Content, has_chains: bool = True) -> dict[str, 
                 "only_from_node": all(change.from_node for change in changes),
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
-                **_frontend(row, comparison, first), **_failure(content)}
+                "interfaces": comparison.filter.interfaces(row.effects) if OF_SOURCES.issuperset(row.effects) else "",
+                **_frontend(row, comparison, changes), **_failure(content)}
     return {"subject": subject, "service": row.service, "family": row.family,
             "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
             "effects": [effect.value for effect in row.effects], "before": before, "after": after,
@@ -279,9 +295,9 @@ def _change(row: _Row, content: _Content, has_chains: bool = True) -> dict[str, 
             "loss": content.is_loss, **{key: value for key, value in optional.items() if value}}
 
 
-def _frontend(row: _Row, comparison: _Comparison, change: TrafficChange) -> dict[str, Any]:
+def _frontend(row: Row, comparison: _Comparison, changes: Sequence[TrafficChange]) -> dict[str, Any]:
     """Return addresses and port of a service's frontend, and whether it comes or goes. A node port has none."""
-    rules, packets = comparison.rules, change.who.packets
+    rules, change, packets = comparison.rules, changes[0], changes[0].who.packets
     if not row.service or only(packets.destination_port) is None:
         return {}
     had, has = (any(outcome.address for outcome in shares)
@@ -292,10 +308,11 @@ def _frontend(row: _Row, comparison: _Comparison, change: TrafficChange) -> dict
     if row.place.wider and not subtract(packets.destination, LOOPBACK[row.family]):
         addresses = [LOCALHOST]
     frontend = FrontendChange.KEPT if had == has else FrontendChange.ADDED if has else FrontendChange.REMOVED
-    return {"addresses": addresses, "port": packets.destination_port[0], "frontend": frontend.value}
+    fields = {"addresses": addresses, "port": packets.destination_port[0], "frontend": frontend.value}
+    return {**fields, **node_port_addresses(rules.before, changes)} if had and has and not remote else fields
 
 
-def _failure(content: _Content) -> dict[str, Any]:
+def _failure(content: RowContent) -> dict[str, Any]:
     """Return why connections fail after the change, which kinds of clients have them, and the hosts that they lose."""
     if not content.failing:
         return {}
@@ -311,7 +328,7 @@ def _failure(content: _Content) -> dict[str, Any]:
             else ""}
 
 
-def _connections(row: _Row, content: _Content) -> tuple[str, str, str]:
+def _connections(row: Row, content: RowContent) -> tuple[str, str, str]:
     """Return what a row is listed under, who opens its connections, and a text for these connections."""
     comparison, changes, failing = content
     rules, destination, title = comparison.rules, row.place.text, row.place.title

@@ -49,6 +49,8 @@ class Surroundings(NamedTuple):
     empty_pools: Ranges = ()
     #: The addresses that no route leads to, if each pod has a route. Otherwise those in a block that a route discards.
     without_pods: Ranges = ()
+    #: The routes of all tables.
+    all_routes: Sequence[Route] = ()
 
     @classmethod
     def of(cls, network: Network, family: str) -> Surroundings:
@@ -63,7 +65,20 @@ class Surroundings(NamedTuple):
                    own_pods, routed, subtract(behind_gateways, on_links),
                    union(map(interface_names, uplinks & _in_use(routes))),
                    without_pods=subtract(ANY if own_pods else _discarded(network, family),
-                                         union([on_links, behind_gateways])))
+                                         union([on_links, behind_gateways])),
+                   all_routes=network.routes.get(family, ()))
+
+    def links_to(self, address: Ranges) -> Ranges:
+        """Return the interfaces on which the best routes of any table lead to an address; empty if that is unknown."""
+        by_table: dict[object, list[Route]] = {}
+        for route in self.all_routes:
+            if not subtract(address, network_ranges(route.network)):
+                by_table.setdefault(route.table, []).append(route)
+        best = [route for routes in by_table.values() for route in routes if not any(
+            subtract(network_ranges(route.network), network_ranges(other.network)) for other in routes)]
+        if any(route.type != UNICAST or not all(route.interfaces) or not route.interfaces for route in best):
+            return ()
+        return union(interface_names(name) for route in best for name in route.interfaces)
 
     def place_of(self, pod: Ranges) -> PodPlace:
         """Return where the routes place the pod with an address."""

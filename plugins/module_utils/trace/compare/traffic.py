@@ -16,6 +16,8 @@ from .surroundings import Surroundings
 
 #: The label of connections to a port of the node that an endpoint no longer gets.
 PORT_CLOSES = "the port closes"
+#: The causes of a change are found for each of its effects. Those of a loss are found once, under this name.
+LOSS = "loss"
 
 
 class KnownAddresses(NamedTuple):
@@ -75,6 +77,12 @@ def foreign_source_warnings(traffic: Mapping[str, Any]) -> list[str]:
     sources = {source for change in traffic["changes"] for source in change.get("foreign_sources", ())}
     return [f"connections get the source {source}, which is not an address of this node. Their replies go elsewhere, "
             "unless the network routes that address to this node" for source in sorted(sources)]
+
+
+def row_key(change: Mapping[str, Any]) -> str:
+    """Return what identifies one of the field's ``changes``."""
+    names = ("family", "service", "protocol", "destination", "source", "failure")
+    return " ".join([*(str(change.get(name, "")) for name in names), *change.get("effects", ())])
 
 
 def subject_of(change: Mapping[str, Any]) -> str:

@@ -25,15 +25,16 @@ from ...common.report.groups import (
     traffic_key,
 )
 from ...common.report.results import OUTLOOK, error_of
-from ..evidence import HostEvidence, Outlook
+from ...common.report.traffic import PLAN
+from ..evidence import HostEvidence
 from ..losses import ShownLosses, loss_keys
 from ..proposal.remarks import Remarks
 from ..review import change_keys, stored_review
 from ..verdict import Verdict, judge
+from .causes import HostEdits
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
-from .lines import SummaryLine
-from .refusal import unused_warnings, with_rulings
-from .remark_lines import with_remarks
+from .entries import Entry
+from .refusal import unused_warnings
 from .summary import summarize
 
 
@@ -59,8 +60,8 @@ class Fleet:
     reviewed_changes: dict[str, list[str]] = field(default_factory=dict)
     #: In such a plan: the hosts on which a service port gets other endpoints, by service port.
     moved: dict[str, list[str]] = field(default_factory=dict)
-    #: One line for each change across all hosts, the losses first.
-    changes: list[SummaryLine] = field(default_factory=list)
+    #: One entry for each edit across all hosts, the losses first.
+    entries: list[Entry] = field(default_factory=list)
 
     @property
     def changed_hosts(self) -> list[str]:
@@ -77,11 +78,12 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
                shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None) -> Fleet:
     """Read the results ``<results>/<host>/<module>.json`` of all hosts, and judge them. Raises ``ReportError``.
 
-    ``shown``: the losses of each host in a pinned plan. ``remarks``: those of a preview.
+    ``shown``: the losses of each host in a pinned plan. ``remarks``: those of a preview; None for a plan.
     """
     fleet = Fleet()
     groups: dict[str, Group] = {}
     evidence: dict[str, HostEvidence] = {}
+    alone: dict[str, Group] = {}
     for host in hosts:
         modules = [] if errors.get(host) else read_host(results / host)
         error = errors.get(host) or "; ".join(error_lines(modules))
@@ -93,11 +95,20 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
+        alone[host] = _of_one_host(host, modules, outlook)
         _add_to_group(fleet, groups, host, modules, outlook)
     fleet.groups = sort_groups(groups.values())
     fleet.verdict = judge(evidence, list(fleet.failed), remarks)
-    _add_summary(fleet, {host: known.outlook for host, known in evidence.items() if known.outlook}, remarks or {})
+    _add_summary(fleet, alone, evidence, remarks)
     return fleet
+
+
+def _of_one_host(host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> Group:
+    """Return what the summary needs of a host. Hosts with the same changes can differ in addresses and causes."""
+    # The summary needs to know only that there is a diff.
+    shown = [replace(module, diff=[entry._replace(sections=[]) for entry in module.diff[:1]])
+             for module in map(_under_review, modules)]
+    return Group([host], shown, _joint_traffic(outlook.get("traffic"), modules))
 
 
 def _add_to_group(fleet: Fleet, groups: dict[str, Group], host: str, modules: Sequence[ModuleResult],
@@ -114,17 +125,20 @@ def _add_to_group(fleet: Fleet, groups: dict[str, Group], host: str, modules: Se
         group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
 
 
-def _add_summary(fleet: Fleet, outlooks: Mapping[str, Outlook], remarks: Remarks) -> None:
+def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str, HostEvidence],
+                 remarks: Remarks | None) -> None:
     verdict = fleet.verdict
-    for group in fleet.groups:
+    for group in (*fleet.groups, *alone.values()):
         group.taken_over = verdict.taken_over
     for harm in verdict.harms:
         if harm.subject and not harm.connections:
             for host in harm.hosts:
                 fleet.losses.setdefault(host, []).append(harm.key)
     fleet.warnings.update(unused_warnings(verdict))
-    lines = summarize(fleet.groups, outlooks, verdict)
-    fleet.changes = with_rulings(with_remarks(lines, remarks, list(fleet.hashes)) if remarks else lines, verdict)
+    outlooks = {host: known.outlook for host, known in evidence.items() if known.outlook}
+    edits = {host: HostEdits(host, group.modules, group.traffic(PLAN), outlooks.get(host), remarks is not None)
+             for host, group in alone.items()}
+    fleet.entries = summarize(edits, outlooks, verdict, remarks or {})
 
 
 def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:

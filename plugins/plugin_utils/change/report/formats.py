@@ -17,6 +17,7 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.markdown import as_text, bullets, code_block, document, section, table, warnings_section
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
+from .entries import Entry, count_of, terminal_lines
 from .fleet import Fleet
 from .preview import PreviewReport
 from .refusal import advice, verdict_data
@@ -41,14 +42,27 @@ def format_table(fleet: Fleet, details: bool = False) -> list[str]:
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
     lines = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
     lines += [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
-    lines += [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
-    lines += [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
-    return list(map(printable, lines))
+    return list(map(printable, [*lines, *_last_lines(fleet)]))
 
 
-def format_lines(fleet: Fleet) -> dict[str, bool]:
+def _last_lines(fleet: Fleet) -> list[str]:
+    lines = [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
+    return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
+
+
+def format_entries(fleet: Fleet, with_table: bool = False) -> list[tuple[str, bool]]:
     """Return the lines of the summary for the terminal, and whether each is red."""
-    return {printable(line.plain_text): line.is_loss and not line.is_accepted for line in fleet.changes}
+    if with_table:
+        return [*terminal_lines(fleet.entries), *((line, False) for line in ("", *format_table(fleet, True)))]
+    first = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
+    last = [*("  ".join(row) for row in _failures(fleet)), *_last_lines(fleet)]
+    return [*((printable(line), False) for line in first), *terminal_lines(fleet.entries),
+            *((printable(line), False) for line in last)]
+
+
+def format_counts(fleet: Fleet, preview: PreviewReport | None = None) -> list[str]:
+    """Return the lines that end the summary in the terminal."""
+    return list(filter(None, [count_of(fleet.entries), format_summary(fleet, preview)]))
 
 
 def format_preview(preview: PreviewReport | None) -> list[str]:
@@ -95,11 +109,11 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
     lines = _heading(fleet, preview)
     for text, hosts in first_warnings(fleet).items():
         lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
-    for line in fleet.changes:
-        lines.append(f"- **{line.label}:** {as_text(line.sentence)}" if line.label else f"- {as_text(line.sentence)}")
+    for entry in fleet.entries:
+        lines += _markdown_entry(entry)
     for title, texts in preview.sections().items() if preview else ():
         lines += section(title, bullets(texts))
-    lines += ["", "## Details", ""] if fleet.changes or preview else []
+    lines += ["", "## Details", ""] if fleet.entries or preview else []
     lines += [*bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
               *_window(window or {}), *_traffic(fleet), *warnings_section(fleet.warnings)]
     for group in fleet.groups:
@@ -112,17 +126,19 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
 
 def plan_data(fleet: Fleet) -> dict[str, Any]:
     """Return the content of ``plan.json``."""
-    warnings = {**first_warnings(fleet), **{line.sentence: line.hosts for line in fleet.changes if line.warning},
-                **fleet.warnings}
-    return {"changes": change_data(fleet), "hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed,
+    of_entries = {f"{entry.text}. Warning: {entry.warning}": entry.hosts for entry in fleet.entries if entry.warnings}
+    warnings = {**first_warnings(fleet), **of_entries, **fleet.warnings}
+    return {"entries": [entry.data() for entry in fleet.entries], "changes": change_data(fleet),
+            "hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed,
             "groups": group_data(fleet), "verdict": verdict_data(fleet.verdict),
             "warnings": [{"text": text, "hosts": hosts} for text, hosts in warnings.items()]}
 
 
 def change_data(fleet: Fleet) -> list[dict[str, Any]]:
-    """Return the lines of the summary as data."""
-    return [{"text": line.text, "hosts": list(line.hosts), "loss": line.is_loss, "warning": line.warning,
-             "subjects": list(line.subjects), "accepted": line.is_accepted} for line in fleet.changes]
+    """Return the entries of the summary as sentences. An entry with several losses has one for each."""
+    return [{"text": text, "hosts": list(entry.hosts), "loss": entry.is_loss, "warning": entry.warning,
+             "subjects": list(entry.subjects), "accepted": entry.is_accepted}
+            for entry in fleet.entries for text in entry.texts]
 
 
 def group_data(fleet: Fleet) -> list[dict[str, Any]]:
@@ -144,6 +160,13 @@ def _heading(fleet: Fleet, preview: PreviewReport | None) -> list[str]:
     if sentences := advice(fleet.verdict):
         lines += [*code_block("text", sentences), ""]
     return lines
+
+
+def _markdown_entry(entry: Entry) -> Iterator[str]:
+    label = f"**{entry.label}:** " if entry.label else ""
+    mark = f"`{entry.mark}` " if entry.mark.strip() else ""
+    yield f"- {label}{mark}{as_text(f'{entry.head} on {entry.where}' if entry.where else entry.head)}"
+    yield from (f"  {line}" for line in bullets(effect.text for effect in entry.shown_effects))
 
 
 def _window(window: Mapping[str, Sequence[str]]) -> list[str]:
@@ -189,6 +212,10 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
         total = group.traffic(PLAN) if traffic else None
         for line in harmful_lines(total, PLAN) if total else ():
             yield nodes, "traffic", line
+    yield from _failures(fleet)
+
+
+def _failures(fleet: Fleet) -> Iterator[tuple[str, str, str]]:
     hosts_by_error: dict[str, list[str]] = {}
     for host, text in fleet.failed.items():
         hosts_by_error.setdefault(" ".join(text.split()), []).append(host)

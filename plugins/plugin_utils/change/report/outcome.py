@@ -31,9 +31,9 @@ def plan_fails_on(fail_on: Collection[str]) -> set[str]:
 
 def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
     """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`."""
-    parts = [f"{compact_hosts(fleet.failed)}: no plan, the table shows the reason"] if fleet.failed else []
+    parts = [f"{compact_hosts(fleet.failed)}: no plan, the summary shows the reason"] if fleet.failed else []
     if _refusing_hosts(fleet):
-        parts.append(f"Losses are refused: {first_of(refusal_texts(fleet.verdict, fleet.changes), '. ')}")
+        parts.append(f"Losses are refused: {first_of(refusal_texts(fleet.verdict, fleet.entries), '. ')}")
     if CHANGES in fail_on and fleet.changed_hosts:
         parts.append(f"Changes on: {compact_hosts(fleet.changed_hosts)}")
     if NOT_COMPARED in fail_on and fleet.not_compared:
@@ -49,7 +49,8 @@ def _refusing_hosts(fleet: Fleet) -> set[str]:
 def plan_cases(fleet: Fleet, fail_on: Collection[str]) -> Iterator[Case]:
     """Yield the cases of a plan. A change is what a plan is for, so it passes unless ``fail_on`` has it."""
     refused = _refusing_hosts(fleet)
-    lines = [(line.plain_text, set(line.hosts)) for line in fleet.changes if line.is_loss]
+    lines = [(f"{entry.label.replace('Loss', 'LOSS')}: {'. Warning: '.join([text, *entry.warnings])}", set(entry.hosts))
+             for entry in fleet.entries if entry.is_loss for text in entry.texts]
     gaps: dict[str, list[str]] = {}
     for harm in fleet.verdict.refused:
         if harm.risk == Risk.UNKNOWN:

@@ -33,6 +33,6 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Seque
                 rest="The file plan.md has all of them, up to 1 MB.",
                 template=Path(__file__).with_name("plan.html.j2"),
                 sections={"options": options, "first_warnings": first_warnings(fleet), "window": window,
-                          "window_note": WINDOW_NOTE, "changes": fleet.changes,
+                          "window_note": WINDOW_NOTE, "entries": fleet.entries,
                           "refused": preview.refused if preview else (),
                           "manifests": preview.sections() if preview else {}})

@@ -17,13 +17,14 @@ from ...common.report.values import first_of
 from ..preview.stored import REMARKS, key_in, read_facts
 from ..proposal.remarks import Remark, Remarks, read_remark
 from ..verdict import Harm, Risk
+from .entries import Entry, EntryKind
 from .fleet import Fleet
-from .lines import SummaryLine
-from .refusal import harm_texts, refused_lines
-from .remark_lines import remark_text
+from .refusal import harm_texts, refused_entries
+from .remark_entries import remark_text
 
 _REFUSED = "refused"
 _NOTHING_EVALUATED = "nothing was evaluated"
+_NO_KINDS = "the manifests have only kinds whose effect on the rules is not computed"
 #: Reports list this many notes. plan.json has all.
 _MAX_NOTES = 10
 
@@ -44,13 +45,13 @@ class PreviewReport:
         """``folder``: see ``preview/stored.py``. ``remarks``: those with which ``fleet`` was read."""
         self._facts, self._remarks, self._is_refused = read_facts(folder), remarks, bool(fleet.verdict.refused)
         if self.caveat:
-            fleet.changes.insert(0, SummaryLine(f"{self.caveat}: the manifests have only kinds whose effect on the "
-                                                "rules is not computed", list(fleet.hashes)))
+            note = Entry(EntryKind.NOTE, self.caveat, list(fleet.hashes), _NO_KINDS, shows_hosts=False)
+            fleet.entries.insert(0, note)
         self._hosts: dict[Refusal, list[str]] = {}
-        for line in refused_lines(fleet.verdict, fleet.changes):
-            services = line.services or ([] if line.files else [""])
-            files = [*line.files, *(file for service in services for file in self._files(service))]
-            self._hosts[Refusal(line.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(line.hosts)
+        for entry in refused_entries(fleet.verdict, fleet.entries):
+            services = entry.services or ([] if entry.files else [""])
+            files = [*entry.files, *(file for service in services for file in self._files(service))]
+            self._hosts[Refusal(entry.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(entry.hosts)
         for harm in fleet.verdict.refused:
             if harm.risk != Risk.LOSS:
                 self._hosts[self._refusal(harm)] = list(harm.hosts)

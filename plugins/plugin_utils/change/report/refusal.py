@@ -13,7 +13,7 @@ from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..verdict import Harm, Risk, Ruling, Verdict
-from .lines import SummaryLine
+from .entries import Entry
 
 
 def is_accepted(verdict: Verdict, subjects: Iterable[str], hosts: Sequence[str]) -> bool:
@@ -23,26 +23,26 @@ def is_accepted(verdict: Verdict, subjects: Iterable[str], hosts: Sequence[str])
     return rulings == {Ruling.ACCEPTED}
 
 
-def with_rulings(lines: Iterable[SummaryLine], verdict: Verdict) -> list[SummaryLine]:
-    """Return the lines, of which those about accepted harms are marked."""
-    return [line._replace(is_accepted=bool(line.is_loss or line.warning)
-                          and is_accepted(verdict, line.subjects, line.hosts)) for line in lines]
+def with_rulings(entries: Iterable[Entry], verdict: Verdict) -> list[Entry]:
+    """Return the entries, of which those about accepted harms are marked."""
+    return [entry._replace(is_accepted=bool(entry.is_loss or entry.warning)
+                           and is_accepted(verdict, entry.subjects, entry.hosts)) for entry in entries]
 
 
-def refused_lines(verdict: Verdict, lines: Iterable[SummaryLine], host: str = "") -> list[SummaryLine]:
-    """Return the red lines that show a refused loss, on one host or on any."""
-    return [line for line in lines if line.is_loss and (not host or host in line.hosts) and any(
+def refused_entries(verdict: Verdict, entries: Iterable[Entry], host: str = "") -> list[Entry]:
+    """Return the red entries that show a refused loss, on one host or on any."""
+    return [entry for entry in entries if entry.is_loss and (not host or host in entry.hosts) and any(
         harm.risk == Risk.LOSS and harm.ruling == Ruling.REFUSED
-        for harm in verdict.harms_of(line.subjects, [host] if host else line.hosts))]
+        for harm in verdict.harms_of(entry.subjects, [host] if host else entry.hosts))]
 
 
-def refusal_texts(verdict: Verdict, lines: Iterable[SummaryLine], host: str = "") -> list[str]:
+def refusal_texts(verdict: Verdict, entries: Iterable[Entry], host: str = "") -> list[str]:
     """Return what ``losses`` refuses. The texts about one host have their warnings."""
-    red = refused_lines(verdict, lines, host)
-    named = {subject for line in red for subject in line.subjects}
+    red = refused_entries(verdict, entries, host)
+    named = {subject for entry in red for subject in entry.subjects}
     others = [harm for harm in verdict.refused
               if LOSSES in harm.refused_by and harm.subject not in named and (not host or host in harm.hosts)]
-    return [*(line.sentence if host else line.text for line in red),
+    return [*(f"{entry.text}. Warning: {entry.warning}" if host and entry.warnings else entry.text for entry in red),
             *(f"{text} on {compact_hosts(harm.hosts)}" for harm in others for text in harm_texts([harm]))]
 
 

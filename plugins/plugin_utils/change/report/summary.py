@@ -1,65 +1,147 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The summary that a plan begins with: one line for each change across all hosts, in the user's terms."""
+"""The summary that a plan begins with: one entry for each edit across all hosts, with its effects."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ...common.report.changes import format_options
-from ...common.report.groups import Group
+from ....module_utils.trace.compare.effects import Effect
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.traffic import PLAN, Traffic
+from ...common.report.traffic import PLAN
+from ...common.report.values import first_of
 from ..evidence import Outlook
-from ..verdict import Verdict
-from .connection_lines import connection_lines
-from .entry_lines import entry_lines
-from .lines import HostChange, SummaryLine
+from ..proposal.remarks import Remarks
+from ..verdict import Risk, Verdict
+from .calico_entries import floating_ip_entry, pool_entry, range_entry
+from .causes import CausedChange, Edit, HostEdits
+from .effect_lines import effect_lines, warnings_of
+from .entries import EffectLine, Entry, EntryKind
+from .refusal import harm_texts, with_rulings
+from .remark_entries import with_remarks
+from .service_entries import service_entries
+
+_MAX_JOINED_LOSSES = 6
+#: The changes that an edit causes, for each host that has the edit.
+_ByHost = Mapping[str, Sequence[CausedChange]]
 
 
-def summarize(groups: Sequence[Group], outlooks: Mapping[str, Outlook], verdict: Verdict) -> list[SummaryLine]:
-    """Return the lines, the losses first."""
-    changed = [(group, group.traffic(PLAN)) for group in groups if group.changed]
-    rows = [HostChange(group.hosts, change) for group, traffic in changed if traffic
-            for change in traffic.known_changes]
-    of_entries, unexplained = entry_lines(outlooks, verdict, rows)
-    lines = [*of_entries, *_by_text(_options(groups)), *connection_lines(unexplained, verdict),
-             *_by_text(_gaps(changed))]
-    named = {host for line in lines for host in line.hosts}
-    if silent := [host for group, _traffic in changed for host in group.hosts if host not in named]:
-        lines.append(SummaryLine(f"no connection changes on {compact_hosts(silent)}", silent, is_all_clear=True))
-    return sorted(lines, key=lambda line: not line.is_loss)
+def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict,
+              remarks: Remarks) -> list[Entry]:
+    """Return the entries, the losses first."""
+    edits: dict[Edit, dict[str, list[CausedChange]]] = defaultdict(dict)
+    for host, own in hosts.items():
+        for edit in own.edits():
+            edits[edit][host] = []
+        for edit, row in own.caused_changes():
+            edits[edit].setdefault(host, []).append(row)
+    services = {edit.name: by_host for edit, by_host in edits.items() if edit.kind == EntryKind.SERVICE}
+    entries = [
+        *(_with_rows(_entry(edit, by_host, outlooks), [by_host]) for edit, by_host in edits.items()
+          if edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP)),
+        *_floating_ip_entries(edits, verdict),
+        *(_with_rows(entry, map(services.__getitem__, entry.names))
+          for entry in service_entries(services, hosts, verdict))]
+    entries += _notes(hosts, entries, bool(remarks))
+    entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
+    if remarks:
+        entries = with_remarks(entries, remarks, list(hosts))
+    entries = with_rulings([*entries, *_missing_losses(entries, verdict)], verdict)
+    return sorted(_joined(entries), key=lambda entry: not entry.is_loss)
 
 
-def _by_text(lines: Iterable[SummaryLine]) -> Iterator[SummaryLine]:
-    """Join equal lines of several groups, and name their hosts."""
-    hosts: dict[tuple[str, bool], list[str]] = defaultdict(list)
-    for line in lines:
-        hosts[line.text, line.is_loss] += line.hosts
-    for (text, is_loss), names in hosts.items():
-        yield SummaryLine(f"{text} on {compact_hosts(names)}", names, is_loss)
+def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Entry:
+    hosts, rows = list(by_host), [row for rows in by_host.values() for row in rows]
+    if edit.kind == EntryKind.POOL:
+        return pool_entry(edit, {host: outlooks[host] for host in hosts}, rows)
+    if edit.kind == EntryKind.RANGE:
+        return range_entry(edit, hosts, rows)
+    detail, name = edit.detail, edit.name
+    if edit.kind == EntryKind.OPTION:
+        detail, name = f"{edit.detail} {edit.old} → {edit.new}".strip(), edit.detail or edit.name
+    return Entry(edit.kind, edit.title, hosts, detail, effects=effect_lines(rows, hosts),
+                 warnings=list(warnings_of([row.change for row in rows])), names=[name])
 
 
-def _options(groups: Iterable[Group]) -> Iterator[SummaryLine]:
-    for group in groups:
-        for module in group.modules:
-            yield from (SummaryLine(f"{module.name}: {text}", group.hosts)
-                        for text in format_options(module.option_changes))
+def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
+    """Return an entry with what the verdict and a preview need to know of its changes."""
+    hosts = set(entry.hosts)
+    changes = [row.change for by_host in of_edits for host, rows in by_host.items() if host in hosts for row in rows]
+    harmful = [change for change in changes if change.is_loss or Effect.UNKNOWN in change.effects]
+    own = entry.names if entry.kind == EntryKind.SERVICE else entry.subjects
+    # A change can be about several pools, each of which has its own entry.
+    names = set(own)
+    subjects = [cause for change in harmful for cause in change.causes
+                if cause in names or names.isdisjoint(change.causes)]
+    return entry._replace(
+        is_loss=entry.is_loss or any(change.is_loss for change in changes),
+        subjects=list(dict.fromkeys([*(own if entry.is_loss or not harmful else ()), *subjects])),
+        services=list(own) if entry.kind == EntryKind.SERVICE else [])
 
 
-def _gaps(changed: Iterable[tuple[Group, Traffic | None]]) -> Iterator[SummaryLine]:
-    """Yield a line for each reason why the summary may lack a change."""
-    for group, traffic in changed:
-        if traffic is None:
-            if any(module.diff for module in group.modules):
-                yield SummaryLine("the effects on connections are unknown", group.hosts)
-            continue
-        listed = Counter(effect for change in traffic.known_changes for effect in change.effects)
-        if unlisted := Counter(traffic.effects) - listed:
-            labels = ", ".join(label for effect, label in PLAN.effects.items() if effect in unlisted)
-            yield SummaryLine(f"more connections change than a plan lists ({labels})", group.hosts,
-                              traffic.unlisted_losses > 0)
-        if traffic.unfinished:
-            yield SummaryLine(traffic.unfinished, group.hosts)
+def _floating_ip_entries(edits: Mapping[Edit, _ByHost], verdict: Verdict) -> Iterator[Entry]:
+    for floating in verdict.floating_ips:
+        by_host = edits.get(Edit(EntryKind.FLOATING_IP, floating.address), {})
+        # Hosts can also disagree about the pod of an address that stays.
+        if by_host or len(set(floating.after.values())) > 1:
+            rows = [row for rows in by_host.values() for row in rows]
+            yield _with_rows(floating_ip_entry(floating, verdict, rows), [by_host])
+
+
+def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks: bool) -> list[Entry]:
+    """Return an entry for each reason why the summary may lack an effect, and one for hosts without any."""
+    gaps: dict[tuple[str, bool], list[str]] = defaultdict(list)
+    for host, own in hosts.items():
+        for gap in _gaps(own):
+            gaps[gap].append(host)
+    notes = [Entry(EntryKind.UNKNOWN, text, its_hosts, is_loss=is_loss) for (text, is_loss), its_hosts in gaps.items()]
+    named = {host for entry in (*entries, *notes) for host in entry.hosts}
+    silent = [host for host, own in hosts.items() if own.changing and host not in named]
+    # With remarks, the rules alone do not show that no connection changes.
+    return [*notes, Entry(EntryKind.NOTE, f"no connection changes on {compact_hosts(silent)}", silent,
+                          shows_hosts=False)] if silent and not has_remarks else notes
+
+
+def _gaps(own: HostEdits) -> Iterator[tuple[str, bool]]:
+    traffic = own.traffic
+    if traffic is None:
+        if any(module.diff for module in own.changing):
+            yield "the effects on connections are unknown", False
+        return
+    listed = Counter(effect for change in traffic.known_changes for effect in change.effects)
+    if unlisted := Counter(traffic.effects) - listed:
+        labels = ", ".join(label for effect, label in PLAN.effects.items() if effect in unlisted)
+        yield f"more connections change than a plan lists ({labels})", traffic.unlisted_losses > 0
+    if traffic.unfinished:
+        yield traffic.unfinished, False
+
+
+def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entry]:
+    """Yield an entry for each loss of the verdict that no edit has."""
+    shown: dict[str, set[str]] = defaultdict(set)
+    for entry in entries:
+        for subject in (*entry.subjects, *entry.services) if entry.is_loss else ():
+            shown[subject].update(entry.hosts)
+    for harm in verdict.harms:
+        if harm.risk == Risk.LOSS and not harm.remark and not shown[harm.subject].issuperset(harm.hosts):
+            yield Entry(EntryKind.UNKNOWN, harm.subject, harm.hosts, is_loss=True, subjects=[harm.subject],
+                        effects=[EffectLine(first_of(harm_texts([harm]), "; "), True)])
+
+
+def _joined(entries: Iterable[Entry]) -> Iterator[Entry]:
+    """Join the floating IPs, the pools and the ranges that change alike, as those of both families do."""
+    alike: dict[object, list[Entry]] = defaultdict(list)
+    for index, entry in enumerate(entries):
+        key = (entry.kind, entry.sign, entry.detail, frozenset(entry.hosts), entry.label, *entry.warnings,
+               *(effect.text for effect in entry.effects))
+        alike[key if entry.kind in (EntryKind.FLOATING_IP, EntryKind.POOL, EntryKind.RANGE) else index].append(entry)
+    for same in alike.values():
+        # Each loss stays visible by its name.
+        size = _MAX_JOINED_LOSSES if same[0].is_loss else len(same)
+        for first, *others in (same[start:start + size] for start in range(0, len(same), size)):
+            names = [name for entry in (first, *others) for name in entry.names]
+            yield first._replace(
+                title=f"{first.kind.value}s {first_of(names)}", names=names,
+                subjects=[subject for entry in (first, *others) for subject in entry.subjects]) if others else first

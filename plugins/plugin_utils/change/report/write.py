@@ -1,10 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Writes the files of a plan from the recorded results, and prints its table."""
+"""Writes the files of a plan from the recorded results, and prints its summary."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
@@ -23,7 +24,8 @@ from ..window_settings import HAS_SETTINGS
 from .fleet import Fleet, read_fleet
 from .formats import (
     change_data,
-    format_lines,
+    format_counts,
+    format_entries,
     format_markdown,
     format_movement,
     format_preview,
@@ -46,21 +48,35 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     """
     results, folder = results_folder(arguments["results_dir"] or ""), arguments["snapshot"].get("preview")
     remarks = read_remarks(folder, results, arguments["hosts"]) if folder else {}
-    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks)
+    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks if folder else None)
     preview = PreviewReport(folder, remarks, fleet) if folder else None
     if not preview and arguments["snapshot"].get("calico"):
         _warn_about_calico(fleet, variables)
     fail_on = plan_fails_on(arguments["fail_on"])
     paths = _write_plan(fleet, dest, arguments["snapshot"], fail_on, arguments["window"], preview) if dest else {}
     table, summary = format_table(fleet, arguments["details"]), format_summary(fleet, preview)
-    changes = format_lines(fleet)
-    lines = [*changes, *([""] if changes else []), *table, *format_preview(preview), "", summary,
+    entries = format_entries(fleet, arguments["details"])
+    lines = [*(line for line, _is_red in entries), *format_preview(preview), "", *format_counts(fleet, preview),
              *map(printable, advice(fleet.verdict)), *page_line(paths)]
     failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on))
-    print_report(lines, red=[line for line, is_loss in changes.items() if is_loss])
+    print_report(lines, red={line for line, is_red in entries if is_red})
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,
             "groups": group_data(fleet), "differing_hosts": fleet.changed_hosts, "failed_hosts": list(fleet.failed),
             **paths, "failure": ". ".join(filter(None, failures))}
+
+
+def write_review(fleet: Fleet, folder: Path, name: str) -> list[str]:
+    """Write the reports of a role, and return the line that names the page. Raises ``OSError``.
+
+    They do not replace the files of a plan, which apply may still need.
+    """
+    about = {key: value for key, value in about_report({}).items() if key != "snapshot"}
+    page = plan_page(fleet, about)._replace(rest=f"The file {name}.md has all of them, up to 1 MB.")
+    paths = write_page(page, folder, f"{name}.html")
+    write_private(str(folder / f"{name}.md"), format_markdown(fleet, about).encode())
+    content = {"created": about["created"], "versions": tool_versions(), **plan_data(fleet)}
+    write_private(str(folder / f"{name}.json"), (json.dumps(content, indent=1) + "\n").encode())
+    return page_line(paths)
 
 
 def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:

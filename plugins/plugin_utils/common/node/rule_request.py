@@ -41,6 +41,9 @@ class RuleRequest(NamedTuple):
         options, arguments, source = self
         if source and result.get("traffic"):
             name_endpoints(result["traffic"], source.pod_names)
+        for change in result.get("option_changes") or ():
+            if change["name"] in options.variables:
+                change["variable"] = options.variables[change["name"]]
         if warnings := result.pop(WARNINGS, None):
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         if "cluster_sha256" in arguments:

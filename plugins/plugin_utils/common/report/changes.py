@@ -29,15 +29,16 @@ def format_changes(module: ModuleResult) -> str:
 
 def format_options(changes: Iterable[Mapping[str, Any]]) -> list[str]:
     """Return the options that change, such as ``mode nftables → iptables``."""
-    return [f"{change['name']} {_value(change['before'])} → {_value(change['after'])}" for change in changes]
+    return [f"{change['name']} {format_value(change['before'])} → {format_value(change['after'])}"
+            for change in changes]
 
 
-def _value(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Return the value of an option as an inventory has it, without empty keys."""
     if isinstance(value, dict):
-        return "{" + ", ".join(f"{key}: {_value(item)}" for key, item in sorted(value.items()) if item) + "}"
+        return "{" + ", ".join(f"{key}: {format_value(item)}" for key, item in sorted(value.items()) if item) + "}"
     if isinstance(value, list):
-        return f"[{', '.join(map(_value, value))}]"
+        return f"[{', '.join(map(format_value, value))}]"
     if isinstance(value, bool):
         return str(value).lower()
     return "not set" if value in (None, "") else str(value)

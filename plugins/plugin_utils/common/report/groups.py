@@ -20,7 +20,7 @@ from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
-from ....module_utils.reconcile.result import SUMMARY, RunResult
+from ....module_utils.reconcile.result import CAUSES, SAME_OBJECTS, SUMMARY, RunResult
 from ....module_utils.trace.compare.traffic import subject_of
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .traffic import Traffic, View, add_traffic, read_traffic
@@ -66,6 +66,10 @@ class ModuleResult:
     refused_effects: Sequence[str] = ()
     #: The subjects and patterns that it accepts.
     accepted: Sequence[str] = ()
+    #: Whether rules change, although the last run had the same objects.
+    has_same_objects: bool = False
+    #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
+    causes: Mapping[str, Any] = field(default_factory=dict)
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -183,7 +187,8 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         traffic=result.get("traffic"), review=result.get("review") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
-        refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()))
+        refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
+        has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES) or {})
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

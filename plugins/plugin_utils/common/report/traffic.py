@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ....module_utils.trace.compare.traffic import subject_of, unfinished_of
+from ....module_utils.trace.compare.traffic import row_key, subject_of, unfinished_of
 
 #: Number of services that a line of a table names.
 _MAX_NAMES = 6
@@ -84,11 +84,22 @@ class Change(NamedTuple):
     floating_ip: str = ""
     #: Whether only processes on the node open them.
     is_only_from_node: bool = False
+    #: The addresses of the node on which a node port opens or closes.
+    node_addresses: tuple[str, ...] = ()
+    #: The interfaces on which a filter ends or begins masquerading.
+    interfaces: str = ""
+    #: See ``row_key``.
+    key: str = ""
+
+    @property
+    def service_name(self) -> str:
+        """The Service as ``namespace/name``; empty if there is none."""
+        return self.service.partition(":")[0]
 
     @property
     def causes(self) -> tuple[str, ...]:
         """The subjects that the summary lists the change under, and by which users accept it."""
-        return self.entries or (self.service.partition(":")[0] or self.floating_ip or self.subject,)
+        return self.entries or (self.service_name or self.floating_ip or self.subject,)
 
     def after_move_of(self, floating_ips: Collection[str]) -> Change:
         """Return the change as the fleet sees it: a node loses nothing with floating IPs that another takes over."""
@@ -178,14 +189,15 @@ def _read_change(change: Mapping[str, Any]) -> Change:
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
     texts: dict[str, Any] = {key: str(change.get(key, ""))
-                             for key in ("family", "frontend", "failure", "covered_hosts", "floating_ip")}
+                             for key in ("family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces")}
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
                   is_loss=bool(change.get("loss", not _OLD_LOSSES.isdisjoint(effects))),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
                   foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
                   failing_clients=tuple(change.get("failing_clients", ())),
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
-                  is_only_from_node=bool(change.get("only_from_node")), **texts)
+                  is_only_from_node=bool(change.get("only_from_node")), key=row_key(change),
+                  node_addresses=tuple(change.get("node_addresses", ())), **texts)
 
 
 def _read_outcome(entry: Mapping[str, Any]) -> Outcome:

@@ -15,9 +15,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.store
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.objects import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.remarks import Remark, RemarkLevel
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.lines import SummaryLine
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.preview import PreviewReport
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_lines import with_remarks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_entries import with_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
@@ -31,13 +31,13 @@ PROXY = ("kube_nat_chains",)
 
 
 def test_a_remark_joins_the_line_of_its_service():
-    lines = [SummaryLine("a, b: gone", ["n"], True, services=["a", "b"]),
-             SummaryLine("c: moved", ["n"], services=["c"]),
-             SummaryLine("no connection changes on m", ["m"], is_all_clear=True)]
+    lines = [Entry(EntryKind.SERVICE, "a, b", ["n"], "gone", is_loss=True, names=["a", "b"]),
+             Entry(EntryKind.SERVICE, "c", ["n"], "moved", names=["c"])]
     remarks = [Remark(level, "changed", warning, ObjectKey("Service", "", name), "file", (name,))
                for level, name, warning in ((RemarkLevel.LOSS, "a", "with Helm"), (RemarkLevel.LOSS, "c", "it fails"),
                                             (RemarkLevel.WARNING, "c", "slowly"), (RemarkLevel.WARNING, "d", "odd"))]
-    assert [line.plain_text for line in with_remarks(lines, dict.fromkeys(remarks), ["n", "m"])] == [
+    assert [f"{'LOSS: ' if entry.is_loss else ''}{entry.head}. Warning: {entry.warning}"
+            for entry in with_remarks(lines, dict.fromkeys(remarks), ["n", "m"])] == [
         "LOSS: Service c: changed. Warning: it fails", "LOSS: a, b: gone. Warning: a: with Helm",
         "Service d: changed. Warning: odd", "c: moved. Warning: slowly"]
 
@@ -61,9 +61,10 @@ def test_a_shared_line_with_a_remark_fails_the_files_of_all_its_services(tmp_pat
     remark = Remark(RemarkLevel.LOSS, "changed", "with Helm", ObjectKey("Service", "n", "a"), "a.yml", ("n/a",))
     (tmp_path / FACTS_FILE).write_text(json.dumps(PreviewFacts(changes, {}, [], [], [], False, {}, [remark], [])))
     names, remarks = ["n/a", "n/b"], {remark: None}
-    lines = [SummaryLine("n/a, n/b: gone", ["node1"], True, services=names, subjects=names)]
+    lines = [Entry(EntryKind.SERVICE, "2 Services", ["node1"], is_loss=True, names=names, services=names,
+                   subjects=names)]
     fleet = Fleet(verdict=judge({"node1": HostEvidence(Gate(["losses"]), Traffic(0, {}, []))}, remarks=remarks),
-                  changes=with_remarks(lines, remarks, ["node1"]))
+                  entries=with_remarks(lines, remarks, ["node1"]))
     assert PreviewReport(str(tmp_path), remarks, fleet).failure == "Refused effects of a.yml, b.yml"
 
 
@@ -102,7 +103,7 @@ def test_a_large_preview_fits_into_a_summary_of_github_and_keeps_its_loss(tmp_pa
     previewed(tmp_path, CLUSTER, [*policies, endpoint_slice()], refuse=["losses", "unknown"], modules=PROXY)
     markdown = (tmp_path / "plan.md").read_bytes()
     assert 900_000 < len(markdown) < 2 ** 20
-    assert b"**Cut:**" in markdown[:1000] and b"- **Loss:** default/web" in markdown[:10_000]
+    assert b"**Cut:**" in markdown[:1000] and b"- **Loss:** `~` Service default/web" in markdown[:10_000]
 
 
 def test_a_cut_closes_its_code_block_and_names_what_is_missing():

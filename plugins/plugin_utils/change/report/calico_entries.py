@@ -1,0 +1,130 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The entries of the summary for floating IPs, pools and blocked ranges."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from ....module_utils.felix.address_names import POOLS
+from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.model.ranges import subtract, union
+from ....module_utils.trace.model.values import network_ranges
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.values import first_of
+from ..evidence import Outlook
+from ..floating_ips import FleetFloatingIP
+from ..verdict import Risk, Verdict
+from .causes import CausedChange, Edit
+from .effect_lines import effect_lines, warnings_of
+from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
+
+_STOPPED = {"drop": "dropped", "reject": "rejected"}
+
+
+def floating_ip_entry(floating: FleetFloatingIP, verdict: Verdict, rows: Sequence[CausedChange]) -> Entry:
+    """Return the entry for a floating IP on all hosts."""
+    hosts = [*floating.left, *floating.joined, *floating.with_other_pod] or list(floating.after)
+    sign, detail, shows_hosts = _movement(floating)
+    warning = _floating_ip_warning(floating)
+    reasons = [harm.reason for harm in verdict.harms_of([floating.address], hosts)
+               if harm.risk == Risk.LOSS and not harm.connections]
+    effects = [effect._replace(text=effect.text.removeprefix(f"floating IP {floating.address}: "))
+               for effect in effect_lines([row for row in rows if row.change.is_loss], hosts)]
+    return Entry(EntryKind.FLOATING_IP, f"floating IP {floating.address}", hosts, detail, sign,
+                 effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning],
+                 [warning] if warning else [], bool(reasons), [floating.address], [floating.address],
+                 shows_hosts=shows_hosts)
+
+
+def _movement(floating: FleetFloatingIP) -> tuple[str, str, bool]:
+    """Return the sign, the old and the new value, and whether the hosts must follow."""
+    if floating.with_other_pod:
+        old, new = (first_of(f"{pod} on {host}" for host, pod in side.items())
+                    for side in (floating.before, floating.after))
+        return CHANGED, f"pod {old} → {new}", False
+    if floating.left and floating.joined:
+        return CHANGED, f"{compact_hosts(floating.left)} → {compact_hosts(floating.joined)}", False
+    if floating.left or floating.joined:
+        return REMOVED if floating.left else ADDED, "", True
+    return CHANGED, "stays as it is", True
+
+
+def _floating_ip_warning(floating: FleetFloatingIP) -> str:
+    if not floating.after:
+        return "no node of this plan will have it"
+    obstacle = floating.obstacle.text if floating.obstacle else ""
+    if len(floating.after) > 1:
+        holders = f"{len(floating.after)} nodes will have it: {compact_hosts(list(floating.after))}"
+        return f"{holders}; {obstacle}" if obstacle else holders
+    if obstacle:
+        return obstacle
+    if (floating.left or floating.joined) and not floating.is_routed:
+        return f"nothing on the nodes routes it to {next(iter(floating.after))}. Check that the network does"
+    if pods := floating.unconfirmed_pods:
+        return f"nothing shows that a pod has the address {pods[0]}. Check that one does"
+    return ""
+
+
+def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[CausedChange]) -> Entry:
+    """Return the entry for a pool. ``outlooks``: those of the hosts with this edit."""
+    hosts, (sign, detail) = list(outlooks), _values(edit, {"masqueraded": "masqueraded", "": "not masqueraded"})
+    lost = [row for row in rows if row.change.is_loss]
+    own = [row for row in lost if row.change.failure == Failure.UNMASQUERADED and not row.change.service]
+    effects = effect_lines([row for row in lost if row not in own], hosts)
+    warnings = list(warnings_of([row.change for row in rows]))
+    if own:
+        text = "its pods lose the outside, unless that has a route to them"
+        if sign == ADDED:
+            covered = first_of(filter(None, (row.change.covered_hosts for row in own)))
+            text = f"it no longer counts as the outside, so pods lose the hosts in {covered or edit.name}"
+        effects.insert(0, _own_line(text, own, hosts))
+    elif sign == ADDED and any(_is_beyond(edit.name, outlook.before.get(POOLS, ())) for outlook in outlooks.values()):
+        effects.append(EffectLine("its addresses no longer count as the outside"))
+    if sign == ADDED:
+        warnings += _outside_cluster_cidr(edit.name, outlooks.values())
+    return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name])
+
+
+def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange]) -> Entry:
+    """Return the entry for a blocked range."""
+    sign, detail = _values(edit, _STOPPED)
+    lost = [row for row in rows if row.change.is_loss]
+    own = [row for row in lost if edit.new and not (row.change.service or row.change.floating_ip)]
+    effects, result = effect_lines([row for row in lost if row not in own], hosts), _STOPPED.get(edit.new or "")
+    if own:
+        effects.insert(0, _own_line(f"forwarded traffic to it is {result}", own, hosts))
+    elif sign == ADDED and not lost and any(row.change.is_unused for row in rows):
+        effects.append(EffectLine(f"unused addresses and ports are {result}, and Services keep working"))
+    return Entry(edit.kind, edit.title, hosts, detail if sign == CHANGED else "", sign, effects, names=[edit.name],
+                 subjects=[edit.name])
+
+
+def _values(edit: Edit, texts: Mapping[str, str]) -> tuple[str, str]:
+    if edit.new is None:
+        return REMOVED, ""
+    return (ADDED, texts[edit.new]) if edit.old is None else (CHANGED, f"{texts[edit.old]} → {texts[edit.new]}")
+
+
+def _own_line(text: str, rows: Sequence[CausedChange], hosts: Sequence[str]) -> EffectLine:
+    """Return the loss that is typical of an edit."""
+    losing, notes = {row.host for row in rows}, {row.note for row in rows}
+    text += "" if losing == set(hosts) else f" on {compact_hosts(losing)}"
+    return EffectLine(f"{text} ({'; '.join(sorted(notes))})" if all(notes) else text, True)
+
+
+def _of_family(pool: str, cidrs: Iterable[str]) -> list[str]:
+    return [cidr for cidr in cidrs if (":" in cidr) == (":" in pool)]
+
+
+def _is_beyond(pool: str, cidrs: Iterable[str]) -> bool:
+    return bool(subtract(network_ranges(pool), union(map(network_ranges, _of_family(pool, cidrs)))))
+
+
+def _outside_cluster_cidr(pool: str, outlooks: Iterable[Outlook]) -> Iterator[str]:
+    for outlook in outlooks:
+        if (cidrs := _of_family(pool, outlook.cluster_cidrs)) and _is_beyond(pool, cidrs):
+            yield (f"it is outside kube-proxy's cluster CIDR {', '.join(cidrs)}, so Services treat its pods as "
+                   "external clients")
+            return

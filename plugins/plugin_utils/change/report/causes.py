@@ -1,0 +1,177 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Puts each changed connection of a host under the edits that cause it.
+
+``module_utils/commands/causes.py`` finds the causes on the node. Without its result, a connection stands under the
+Service or the entry that it is about. No connection is left out, and none changes whether it is a loss.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
+from ....module_utils.trace.compare.frontends import FrontendChange
+from ....module_utils.trace.compare.traffic import LOSS
+from ...common.report.changes import format_value
+from ...common.report.groups import ModuleResult
+from ...common.report.traffic import Change, Traffic
+from ..evidence import Outlook
+from .entries import EntryKind
+
+#: The kind in an outlook, and the module.
+_ENTRIES = {EntryKind.FLOATING_IP: (FLOATING_IPS, "floating_ip"), EntryKind.POOL: (POOLS, "calico_masq"),
+            EntryKind.RANGE: (BLOCKED_RANGES, "service_loop_block")}
+_OF_RANGES = {*STOPS, Effect.UNBLOCKED, Effect.REFUSED, Effect.DELIVERED}
+
+
+class Edit(NamedTuple):
+    """What hosts must have in common to share an entry."""
+
+    kind: EntryKind
+    name: str
+    #: For pools and ranges, these are the values of the outlook. None stands for no entry.
+    old: str | None = None
+    new: str | None = None
+    #: The option, if ``name`` is that of its module. For drift and unknown causes: the explanation.
+    detail: str = ""
+
+    @property
+    def title(self) -> str:
+        """What users call it."""
+        return f"{self.kind.value} {self.name}" if self.kind in (*_ENTRIES, EntryKind.SERVICE) else self.name
+
+
+_DRIFT = Edit(EntryKind.DRIFT, "drift", detail="no edit explains these effects of repairing the rules")
+
+
+class CausedChange(NamedTuple):
+    """A change of connections on one host, below one edit."""
+
+    host: str
+    #: It has only the effects of that edit.
+    change: Change
+    #: Names the other edits that it needs, or says that the cause is not certain.
+    note: str = ""
+
+
+class HostEdits:
+    """The edits of one host."""
+
+    def __init__(self, host: str, modules: Sequence[ModuleResult], traffic: Traffic | None, outlook: Outlook | None,
+                 is_preview: bool = False) -> None:
+        """``traffic``: what the report shows; None if it is unknown."""
+        self.host, self.traffic, self._is_preview = host, traffic, is_preview
+        self.changing = [module for module in modules if module.changed]
+        self._search: Mapping[str, Any] = next((module.causes for module in modules if module.causes), {})
+        #: The result of ``service_edits``; None if the old objects are unknown.
+        self.services: Mapping[str, Any] | None = self._search.get("services")
+        self._options = {(module.name, option["name"]): _option_edit(module.name, option)
+                         for module in modules for option in module.option_changes}
+        self._entries: dict[str, list[Edit]] = {}
+        #: The changed entries that are not edited. An option or drift is their cause.
+        self.unedited: set[tuple[EntryKind, str]] = set()
+        for kind, (key, module_name) in _ENTRIES.items():
+            for name, old, new in outlook.changes(key) if outlook else ():
+                if self._is_edited(module_name, name):
+                    edit = Edit(kind, name) if kind == EntryKind.FLOATING_IP else Edit(kind, name, old, new)
+                    self._entries.setdefault(name, []).append(edit)
+                else:
+                    self.unedited.add((kind, name))
+
+    def edits(self) -> list[Edit]:
+        """Return those that have an entry even without effects."""
+        edits = [*self._options.values(), *(edit for edits in self._entries.values() for edit in edits)]
+        proxy = [module for module in self.changing if module.name == "kube_nat_chains" and module.plan_sha256]
+        is_cut = self.traffic and (self.traffic.unfinished or self.traffic.count > len(self.traffic.known_changes))
+        for name, (_sign, fields) in (self.services or {}).items() if proxy else ():
+            # A plan for current endpoints lists their movement separately.
+            if any(field[0] != "endpoints" for field in fields) or (is_cut and not proxy[0].review):
+                edits.append(Edit(EntryKind.SERVICE, name))
+        return edits
+
+    def caused_changes(self) -> Iterator[tuple[Edit, CausedChange]]:
+        """Yield each change with each of its edits."""
+        for change in self.traffic.known_changes if self.traffic else ():
+            by_aspect = self._search.get("rows", {}).get(change.key, {})
+            effects: dict[tuple[Edit, str], list[str]] = {}
+            for effect in change.effects:
+                for cause in self._causes(change, by_aspect.get(LOSS if change.is_loss else effect)):
+                    effects.setdefault(cause, []).append(effect)
+            for (edit, note), its_effects in effects.items():
+                yield edit, CausedChange(self.host, change._replace(effects=tuple(its_effects)), note)
+
+    def _is_edited(self, module: str, entry: str) -> bool:
+        if module not in self._search.get("known", ()) or self._search.get("unfinished"):
+            return True
+        return module in self._search.get("entries", {}).get(entry, [module])
+
+    def _causes(self, change: Change, search: Mapping[str, Any] | None) -> list[tuple[Edit, str]]:
+        edits = list(dict.fromkeys(edit for cause in (search or {}).get("causes", ())
+                                   for edit in self._edits_of(change, *cause)))
+        if search and edits and search["needs_all"]:
+            others = {edit: [other.detail or other.title for other in edits
+                             if other != edit and (other.kind != edit.kind or edit.kind == EntryKind.OPTION)]
+                      for edit in edits}
+            return [(edit, f"together with {', '.join(names)}" if names else "") for edit, names in others.items()]
+        edits = edits or self._subjects(change)
+        if not edits and self._options and search is None:
+            note = "" if self._is_preview and len(self._options) == 1 else "presumed cause"
+            return [(edit, note) for edit in self._options.values()]
+        return [(edit, "") for edit in edits or [self._unexplained()]]
+
+    def _edits_of(self, change: Change, kind: str, module: str, name: str) -> list[Edit]:
+        """Return the edits for a cause that the node has found."""
+        if kind == "option":
+            return [self._options[module, name]]
+        if kind == "entry":
+            edits = [edit for edit in self._entries.get(name, ()) if _ENTRIES[edit.kind][1] == module]
+            return edits if module else self._entry_edits(change, name)
+        if module == "kube_nat_chains" and change.service_name in (self.services or ()):
+            return [Edit(EntryKind.SERVICE, change.service_name)]
+        return [Edit(EntryKind.OBJECT, f"other objects of {module}")]
+
+    def _entry_edits(self, change: Change, name: str) -> list[Edit]:
+        edits = self._entries.get(name, [])
+        if len(edits) < 2:
+            return edits
+        # A pool and a range can have the same network.
+        is_of_range = not _OF_RANGES.isdisjoint(change.effects)
+        return [edit for edit in edits if (edit.kind == EntryKind.RANGE) == is_of_range]
+
+    def _subjects(self, change: Change) -> list[Edit]:
+        """Return the edited entries or the edited Service that a change is about."""
+        if edits := [edit for name in change.entries for edit in self._entry_edits(change, name)]:
+            return edits
+        if change.entries and not self.unedited:
+            return [Edit(EntryKind.OBJECT, name, detail="its old value is unknown") for name in change.entries]
+        if self.services is not None:
+            is_edited = change.service_name in self.services
+        else:
+            is_edited = bool(change.service) and not self._has_same_objects() and not change.node_addresses
+        if self._options and change.frontend in ("", FrontendChange.KEPT) and not self._search.get("rows"):
+            is_edited = is_edited and not (change.node_addresses or OF_SOURCES.issuperset(change.effects))
+        return [Edit(EntryKind.SERVICE, change.service_name)] if is_edited else []
+
+    def _has_same_objects(self) -> bool:
+        return any(module.has_same_objects for module in self.changing if module.name == "kube_nat_chains")
+
+    def _unexplained(self) -> Edit:
+        if reason := self._search.get("unfinished"):
+            return Edit(EntryKind.UNKNOWN, "unknown cause", detail=reason)
+        if self._is_preview:
+            return Edit(EntryKind.OBJECT, "other objects")
+        known = self._search.get("known", ())
+        if all(module.name in known or module.has_same_objects for module in self.changing if module.plan_sha256):
+            return _DRIFT
+        return Edit(EntryKind.UNKNOWN, "unknown cause", detail="drift, or an edit whose old value is unknown")
+
+
+def _option_edit(module: str, option: Mapping[str, Any]) -> Edit:
+    old, new = format_value(option["before"]), format_value(option["after"])
+    if option.get("variable"):
+        return Edit(EntryKind.OPTION, option["variable"], old, new)
+    return Edit(EntryKind.OPTION, module, old, new, option["name"])

@@ -1,0 +1,202 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Describes the changed connections below one edit. A line has one effect, and names who has it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from ....module_utils.messages import join_first
+from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
+from ....module_utils.trace.compare.frontends import FrontendChange
+from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.model.describe import LOCALHOST
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.traffic import Change, Outcome
+from ..preview.placeholders import MARK
+from .causes import CausedChange
+from .entries import EffectLine
+
+IS_ADDED = "added"
+#: A line names so many targets, and so many addresses of nodes one by one.
+_MAX_TARGETS, _MAX_ADDRESSES = 6, 4
+#: The chains in which kube-proxy refuses a frontend that lacks endpoints.
+_WITHOUT_ENDPOINTS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "service-endpoints-check", "nodeport-endpoints-check",
+                      "reject-chain")
+_PHRASES = {Effect.DROPPED: "connections are dropped", Effect.REJECTED: "connections are rejected",
+            Effect.UNTRANSLATED: "connections no longer reach an endpoint",
+            Effect.DELIVERED: "connections now get through", Effect.ENDPOINTS: "other endpoints get the connections",
+            Effect.UNBLOCKED: "connections are no longer blocked",
+            Effect.REFUSED: "connections are refused in another way",
+            Effect.UNKNOWN: "what happens to connections cannot be predicted",
+            Effect.UNMASQUERADED: "connections keep their source address"}
+_WITHOUT_REPLIES = {Failure.UNMASQUERADED: "pods reach an endpoint outside without masquerading, and get no replies",
+                    Failure.FOREIGN_SOURCE: "pods get a source address that the node does not have, and no replies",
+                    Failure.NO_POD: "no pod has the address that it leads to",
+                    Failure.REMOTE_POD: "its pod is on another node, so clients outside get no replies"}
+
+
+class _Phrase(NamedTuple):
+    """What the connections of one line have in common."""
+
+    text: str
+    is_loss: bool
+    note: str
+    #: Whether only some clients have the effect.
+    has_clients: bool
+
+
+def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_services: bool = True,
+                 without: Collection[str] = ()) -> list[EffectLine]:
+    """Return the lines, the losses first. ``hosts``: those of the entry. ``without``: effects that its head shows."""
+    if any(row.change.is_loss for row in rows):
+        # The details of the report have the harmless new sources.
+        without = [*without, *OF_SOURCES]
+    by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
+    for row in rows:
+        for text, names_clients in _phrases(row.change, without):
+            has_clients = names_clients and row.change.source not in ("anywhere", "any")
+            for target in _targets(row.change, names_services):
+                by_phrase[_Phrase(text, row.change.is_loss, row.note, has_clients)][target].append(row)
+    lines = [line for phrase, by_target in by_phrase.items() for line in _lines(phrase, by_target, hosts)]
+    return sorted(lines, key=lambda line: not line.is_loss)
+
+
+def warnings_of(changes: Sequence[Change]) -> Iterator[str]:
+    """Yield what a reviewer must check about some changes."""
+    if sources := sorted({source for change in changes for source in change.foreign_sources}):
+        yield f"the node does not have {', '.join(sources)}, so replies go elsewhere"
+    if any(Effect.UNKNOWN in change.effects for change in changes):
+        yield "the effect depends on something that was not read, such as the node's interfaces or another program"
+
+
+def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Collection[str]) -> Iterator[EffectLine]:
+    """Yield a line for each set of hosts."""
+    by_hosts: dict[frozenset[str], list[str]] = defaultdict(list)
+    for target, rows in by_target.items():
+        # A node port includes localhost.
+        if f"{LOCALHOST}:" not in target or target.replace(f"{LOCALHOST}:", "node port ") not in by_target:
+            by_hosts[frozenset(row.host for row in rows)].append(target)
+    for its_hosts, targets in by_hosts.items():
+        text = _text(phrase, sorted(targets), [row.change for target in targets for row in by_target[target]])
+        text += "" if its_hosts == set(hosts) else f" on {compact_hosts(its_hosts)}"
+        yield EffectLine(f"{text} ({phrase.note})" if phrase.note else text, phrase.is_loss, sorted(targets))
+
+
+def _text(phrase: _Phrase, targets: Sequence[str], changes: Sequence[Change]) -> str:
+    named = join_first(targets, _MAX_TARGETS)
+    if changes[0].node_addresses:
+        return f"{phrase.text} on {_addresses(changes)}: {named}"
+    if changes[0].interfaces and not changes[0].service:
+        return phrase.text
+    if phrase.has_clients:
+        named += f" from {join_first(list(dict.fromkeys(change.source for change in changes)), _MAX_ADDRESSES, '; ')}"
+    return f"{named}: {phrase.text}"
+
+
+def _addresses(changes: Iterable[Change]) -> str:
+    addresses = {address for change in changes for address in change.node_addresses}
+    others = sorted(addresses - {LOCALHOST})
+    if len(others) > _MAX_ADDRESSES:
+        others = compact_hosts(others).split(", ")
+    return join_first([*(addresses & {LOCALHOST}), *others], _MAX_TARGETS)
+
+
+def _targets(change: Change, names_service: bool) -> list[str]:
+    """Return the frontends of a change, or else what it is listed under."""
+    if not change.service:
+        return [change.subject]
+    if not change.port:
+        return [f"{change.service_name} {change.destination}" if names_service else change.destination]
+    protocol = "" if change.protocol == "tcp" else f"/{change.protocol}"
+    port = f"{change.port}{protocol}{_mark(str(change.port), change)}"
+    if change.node_addresses:
+        return [f"{change.service_name} {port}"]
+    frontends = [f"{f'[{address}]' if ':' in address else address}:{port}{_mark(address, change)}"
+                 for address in change.addresses]
+    if not frontends:
+        frontends = [f"port {port}" if _is_health_check(change) else f"node port {port}"]
+    return [f"{change.service_name} {frontend}" for frontend in frontends] if names_service else frontends
+
+
+def _mark(value: str, change: Change) -> str:
+    return f" {MARK}" if value in change.placeholders else ""
+
+
+def _is_health_check(change: Change) -> bool:
+    """Return whether a rule of a Service only accepts a port of the node. Those of frontends translate or refuse."""
+    with_rule = {FrontendChange.ADDED.value: change.after, FrontendChange.REMOVED.value: change.before}
+    outcomes = with_rule.get(change.frontend, ())
+    return change.addresses in ((), (LOCALHOST,)) and {outcome.result for outcome in outcomes} == {"untranslated"}
+
+
+def _phrases(change: Change, without: Collection[str]) -> list[tuple[str, bool]]:
+    """Return what happens, and whether the line must name the clients."""
+    if change.node_addresses:
+        return [("node ports open" if any(outcome.endpoint for outcome in change.after) else "node ports close", False)]
+    if change.frontend in (FrontendChange.ADDED, FrontendChange.REMOVED):
+        return [(_frontend_phrase(change), False)]
+    if change.is_loss:
+        return [_loss_phrase(change)]
+    if change.frontend and not any(outcome.endpoint for outcome in (*change.before, *change.after)):
+        # These connections only fail in another way.
+        return [(_PHRASES[Effect.UNKNOWN], False)] if Effect.UNKNOWN in change.effects else []
+    effects = [Effect(effect) for effect in change.effects]
+    if not OF_SOURCES.issuperset(effects):
+        # Other endpoints can also mean other sources, which the details have.
+        effects = [effect for effect in effects if effect not in OF_SOURCES]
+    elif len(effects) > 1 and Effect.MASQUERADED not in without:
+        return [("other clients are masqueraded than before", False)]
+    return [(_phrase(effect, change), bool(change.service) and effect in (*OF_SOURCES, *STOPS, Effect.DELIVERED))
+            for effect in effects if effect not in without]
+
+
+def _frontend_phrase(change: Change) -> str:
+    is_added = change.frontend == FrontendChange.ADDED
+    if _is_health_check(change):
+        return f"health checks {'are now' if is_added else 'are no longer'} accepted"
+    if change.is_loss:
+        return f"{IS_ADDED}; connections that passed the node fail" if is_added else "removed; clients fail"
+    if is_added and _lacks_endpoints(change, Effect.REJECTED):
+        return f"{IS_ADDED} without endpoints, so connections are rejected"
+    return IS_ADDED if is_added else "removed"
+
+
+def _loss_phrase(change: Change) -> tuple[str, bool]:
+    if change.failure in _WITHOUT_REPLIES and (change.service or change.floating_ip):
+        return _WITHOUT_REPLIES[Failure(change.failure)], False
+    if _lacks_endpoints(change, Effect.REJECTED):
+        return "no endpoints are left; clients fail", False
+    if _lacks_endpoints(change, Effect.DROPPED):
+        return "the traffic policy Local finds no endpoint; clients fail", True
+    return _phrase(Effect(change.effects[0]), change), bool(change.service or change.floating_ip)
+
+
+def _lacks_endpoints(change: Change, result: Effect) -> bool:
+    """Return whether kube-proxy drops or rejects the connections after the change, because it has no endpoint."""
+    # A preview for IPVS mode has no chains. There, kube-proxy rejects connections only for lack of endpoints.
+    return bool(change.service) and all(
+        outcome.result == result and (outcome.chains[-1].startswith(_WITHOUT_ENDPOINTS) if outcome.chains
+                                      else result == Effect.REJECTED) for outcome in change.after)
+
+
+def _phrase(effect: Effect, change: Change) -> str:
+    if change.interfaces:
+        return (f"pods that leave by {change.interfaces} are "
+                f"{'now' if effect == Effect.MASQUERADED else 'no longer'} masqueraded")
+    if effect == Effect.AFFINITY:
+        keeps = any(outcome.has_affinity for outcome in change.after)
+        return f"clients {'now' if keeps else 'no longer'} keep their endpoint"
+    if effect == Effect.MASQUERADED:
+        old, new = _source(change.before), _source(change.after)
+        return "more connections are masqueraded" if old == new else f"the source changes from {old} to {new}"
+    is_partial = effect in STOPS and any(outcome.endpoint for outcome in change.after)
+    return f"some {_PHRASES[effect]}" if is_partial else _PHRASES[effect]
+
+
+def _source(outcomes: Sequence[Outcome]) -> str:
+    sources = [outcome.source or "the node's address" for outcome in outcomes if outcome.masqueraded]
+    return sources[0] if sources else "the client's address"

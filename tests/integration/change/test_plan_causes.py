@@ -1,0 +1,129 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Effects stand under the edits that cause them. Drift has its own entry, and a failed search hides no loss."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import write_review
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
+from support.builders import endpoint_slice, service
+from support.node import node
+from support.planning import ForkedModules
+from support.random_windows import NODE_PORT_NETWORKS, SERVICE_RANGES, Inventory
+from support.reports import build_result, build_service, record
+
+USUAL = {"families": ["ipv4"], "state_dir": "/nonexistent/plan"}
+WEB = service(type="NodePort", ports=[{"name": "http", "port": 80, "nodePort": 30080}])
+
+
+@pytest.fixture
+def host():
+    with node() as created:
+        created.add_interface("eth0", ["192.0.2.11/24"])
+        created.add_interface("eth1", ["172.20.0.11/24"])
+        created.ip("route", "add", "default", "via", "192.0.2.1")
+        yield created
+
+
+def proxy(*endpoints, **options):
+    return {"kube_nat_chains": {**USUAL, "node_name": "node1", "services": [WEB],
+                                "endpoint_slices": [endpoint_slice(*endpoints)], **options}}
+
+
+def fleet_of(plan, folder):
+    plan.record(str(folder), "node1", Gate(["losses"]))
+    return read_fleet(folder, ["node1"], {})
+
+
+def lines(fleet):
+    return [" ".join(line.split()) for line, _is_red in terminal_lines(fleet.entries)]
+
+
+def test_an_option_and_a_replica_have_their_own_effects(host, tmp_path):
+    ForkedModules(host, proxy("10.244.1.5")).results(check=False)
+    plan = ForkedModules(host, proxy("10.244.1.5", "10.244.1.6", nodeport_addresses=["192.0.2.0/24"])).plan()
+    fleet = fleet_of(plan, tmp_path)
+    assert lines(fleet) == ["LOSS ~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1",
+                            "node ports close on localhost, 172.20.0.11: default/web 30080",
+                            "~ Service default/web: endpoints 1 → 2 node1"]
+    plan.results["kube_nat_chains"][CAUSES] = {"unfinished": "timed out"}
+    failed = fleet_of(plan, tmp_path)
+    assert failed.verdict == fleet.verdict
+    assert lines(failed)[:2] == [lines(fleet)[0], f"{lines(fleet)[1]} (presumed cause)"]
+
+
+def test_drift_is_no_edit_and_other_endpoints_need_no_search(host, tmp_path):
+    ForkedModules(host, proxy("10.244.1.5")).results(check=False)
+    moved = ForkedModules(host, proxy("10.244.1.6"))
+    assert lines(fleet_of(moved.plan(), tmp_path)) == ["~ Service default/web: endpoints 10.244.1.5 → 10.244.1.6 node1"]
+    assert moved.commands == []
+    chain = next(line.split()[1] for line in host.save("ipv4").splitlines() if "--to-destination" in line)
+    host.iptables("-t", "nat", "-R", chain, "2", "-p", "tcp", "-j", "DNAT", "--to-destination", "10.244.1.9:8080")
+    (entry,) = fleet_of(ForkedModules(host, proxy("10.244.1.5")).plan(), tmp_path).entries
+    assert entry.kind == "drift"
+
+
+def test_a_filter_names_its_interface_and_spares_an_endpoint_behind_another(host, tmp_path):
+    masquerade = {**USUAL, "pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
+    services = proxy("203.0.113.9", detect_local={"cidrs": ["10.244.0.0/16"]})
+    ForkedModules(host, {**services, "calico_masq": masquerade}).results(check=False)
+    plan = ForkedModules(host, {"calico_masq": {**masquerade, "interface_filter": "eth0"}}).plan()
+    assert lines(fleet_of(plan, tmp_path)) == ["LOSS ~ calico_masq: interface_filter not set → eth0 node1",
+                                               "pods that leave by eth1 are no longer masqueraded"]
+
+
+@pytest.mark.slow
+def test_six_edits_on_three_dual_stack_nodes(tmp_path):
+    old, new = Inventory(ranges=set()), Inventory(ranges=set(SERVICE_RANGES), node_ports=NODE_PORT_NETWORKS[1],
+                                                  interface="eth0")
+    new.floating["198.51.100.10"] = "node2", "pod2-244"
+    new.services["web"]["target"], new.services["shop"]["endpoint"] = 8080, "pod2-245"
+    hosts = ["node1", "node2", "node3"]
+    with ExitStack() as stack:
+        for number, name in enumerate(hosts, 11):
+            host = stack.enter_context(node())
+            host.add_interface("eth0", [f"192.0.2.{number}/24", f"2001:db8:1::{number}/64"])
+            host.add_interface("eth1", [f"172.20.0.{number}/24", f"fd00:20::{number}/64"])
+            before, after = (ForkedModules(host, {module: {**options, "state_dir": USUAL["state_dir"]}
+                                                  for module, options in inventory.options(name).items()})
+                             for inventory in (old, new))
+            before.results(check=False)
+            plan = after.plan()
+            for module, result in plan.results.items():
+                for option in result.get("option_changes", ()):
+                    option["variable"] = role_variables(module)[option["name"]][0]
+            plan.record(str(tmp_path), name, Gate())
+    fleet = read_fleet(tmp_path, hosts, {})
+    shown = [*(line for line, _is_red in terminal_lines(fleet.entries)), "", *format_counts(fleet)]
+    print(*shown, *write_review(fleet, tmp_path, "review"), sep="\n")
+    assert len(shown) <= 25 and max(map(len, shown)) <= 120
+    assert [(entry.title, entry.is_loss) for entry in fleet.entries] == [
+        ("kube_nat_nodeport_addresses", True), ("calico_nat_masq_interface_filter", True),
+        ("floating IP 198.51.100.10", False), ("blocked ranges 10.96.0.0/12, fd00:96::/108", False),
+        ("Service default/shop", False), ("Service default/web", False)]
+    for suffix in ("md", "html"):
+        assert "pods that leave by eth1" in (tmp_path / f"review.{suffix}").read_text()
+
+
+@pytest.mark.slow
+def test_many_moved_pods_on_many_nodes_take_few_lines(tmp_path):
+    result = build_result(*(build_service(f"shop/web{number}:http", f"10.96.0.{number}:80", ["10.1.0.1:80"],
+                                          ["10.1.0.2:80"], ["anywhere"]) for number in range(100)))
+    result["traffic"].update(count=200, effects={"endpoints": 200}, complete=False)
+    result[CAUSES] = {"services": {f"shop/web{number}": ["~", [["endpoints", "10.1.0.1", "10.1.0.2"]]]
+                                   for number in range(500)}}
+    hosts = [f"node{number}" for number in range(1, 201)]
+    for name in hosts:
+        record(tmp_path, name, **result)
+    shown = lines(read_fleet(tmp_path, hosts, {}))
+    assert shown[0] == "~ 500 Services: other endpoints node[1-200]"
+    assert len(shown) <= 6

@@ -1,0 +1,237 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""In random windows, each edit has one entry, and an entry is red exactly if its edit breaks real connections.
+
+``NODENET_PLAN_ROUNDS=200`` runs that many rounds.
+"""
+
+from __future__ import annotations
+
+import copy
+import ipaddress
+import os
+import random
+import re
+import time
+from collections import Counter
+from contextlib import ExitStack, suppress
+from itertools import count
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind, terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
+from support import random_windows
+from support.connections import LONG
+from support.planning import MODULES, ForkedModules
+from support.window_network import NODES, PODS, STORAGE, WindowNetwork, version_of
+
+ROUNDS_OF_A_SEED = 10
+SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", "40")) // ROUNDS_OF_A_SEED)
+ATTEMPTS = list(random_windows.attempts())
+KINDS = ["iptables", "nftables"]
+#: The attribute of an inventory, and the module, by option.
+OPTIONS = {"nodeport_addresses": ("node_ports", "kube_nat_chains"), "mode": ("is_switched", "kube_nat_chains"),
+           "interface_filter": ("interface", "calico_masq"), "nat_outgoing_address": ("source", "calico_masq")}
+
+
+class Windows:
+    """Plans and applies inventories on two nodes, with the steps of the playbooks."""
+
+    def __init__(self, stack, folder, seed):
+        self.network, self._applied = WindowNetwork(stack), {host: {} for host in NODES}
+        self._folders, self._seed = (folder / str(number) for number in count()), seed
+        #: The modules whose rules change in the last plan.
+        self.changing = set()
+
+    def plan(self, inventory):
+        """Return what a plan says about all nodes, and whether apply refuses its losses on some node."""
+        plans = self.plans(inventory)
+        self.changing = {name for plan in plans.values() for name, result in plan.results.items()
+                         if result["plan_sha256"]}
+        fleet, is_refused = self.judge(plans, [])
+        red = {subject for entry in fleet.entries if entry.is_loss for subject in entry.subjects}
+        assert red == {harm.subject for harm in fleet.verdict.refused}
+        accepting, stays_refused = self.judge(plans, sorted(red))
+        assert not stays_refused and not accepting.verdict.refused and not accepting.verdict.unused
+        assert all(entry.is_accepted for entry in accepting.entries if entry.is_loss)
+        for subject in red:
+            partly, stays_refused = self.judge(plans, sorted(red - {subject}))
+            assert stays_refused and {harm.subject for harm in partly.verdict.refused} == {subject}
+        return fleet, is_refused
+
+    def plans(self, inventory):
+        # An unchanged module of Calico lets the node return its entries.
+        return {host: ForkedModules(self.network.hosts[host], {
+            name: options for name, options in self._options(inventory, host).items()
+            if name == "floating_ip" or options != self._applied[host].get(name)}).plan() for host in NODES}
+
+    def judge(self, plans, accepted):
+        gate, folder = Gate(["losses"], accepted), next(self._folders)
+        for host, plan in plans.items():
+            plan.record(str(folder), host, gate)
+        fleet = read_fleet(folder, NODES, {})
+        assert not fleet.failed
+        return fleet, any(judge({host: plan.evidence(gate)}, taken_over=fleet.verdict.taken_over).refused
+                          for host, plan in plans.items())
+
+    def apply(self, inventory):
+        for host in NODES:
+            options = self._options(inventory, host)
+            ForkedModules(self.network.hosts[host], {
+                name: values for name, values in options.items() if values != self._applied[host].get(name)
+            }).results(check=False)
+            self._applied[host] = options
+        self.network.route(inventory.routes())
+
+    def _options(self, inventory, host):
+        kinds = dict.fromkeys(MODULES, {"dataplane": KINDS[self._seed // 2 % 2]})
+        kinds["kube_nat_chains"] = {"mode": KINDS[(self._seed + inventory.is_switched) % 2]}
+        return {name: {**options, **kinds[name], "backend": "nft", "state_dir": "/nonexistent/plan"}
+                for name, options in copy.deepcopy(inventory.options(host)).items()}
+
+
+def edits_between(old, new):
+    """Return the module of each edit, by its kind and name."""
+    def objects(inventory, name):
+        return inventory._service(name), inventory._slice(name, 4)
+
+    def differing(before, after):
+        return [key for key in {**before, **after} if before.get(key) != after.get(key)]
+
+    return {**{(EntryKind.OPTION, option): module for option, (name, module) in OPTIONS.items()
+               if getattr(old, name) != getattr(new, name)},
+            **{(EntryKind.SERVICE, f"default/{name}"): "kube_nat_chains" for name in random_windows.SERVICES
+               if objects(old, name) != objects(new, name)},
+            **{(EntryKind.POOL, pool): "calico_masq" for pool in differing(old.pools, new.pools)},
+            **{(EntryKind.FLOATING_IP, address): "floating_ip" for address in differing(old.floating, new.floating)},
+            **{(EntryKind.RANGE, network): "service_loop_block" for network in old.ranges ^ new.ranges}}
+
+
+def taken_back(entry, old, new):
+    """Return the new inventory without the edits of an entry."""
+    result = copy.deepcopy(new)
+    for name in entry.names:
+        if entry.kind == EntryKind.OPTION:
+            setattr(result, OPTIONS[name][0], getattr(old, OPTIONS[name][0]))
+        elif entry.kind == EntryKind.RANGE:
+            result.ranges ^= {name}
+        else:
+            key = name.removeprefix("default/")
+            field = {EntryKind.SERVICE: "services", EntryKind.POOL: "pools"}.get(entry.kind, "floating")
+            getattr(result, field).pop(key, None)
+            getattr(result, field).update({key: getattr(old, field)[key]} if key in getattr(old, field) else {})
+    return result
+
+
+def is_about(text, attempt, inventories):
+    """Return whether a sentence names the Service of a connection, or a network with its client or its receiver."""
+    if services := re.findall(r"default/(\w+)", text):
+        return attempt.service in services
+    if "pods that leave by eth1" in text:
+        return attempt.host in PODS and attempt.destination in STORAGE.values()
+    if "pods of the pool" in text:
+        return attempt.host in PODS or (attempt.host in NODES and "and this node to" in text)
+    targets = {inventory.services[attempt.service]["endpoint"] for inventory in inventories if attempt.service}
+    ends = [attempt.source, attempt.destination,
+            *(random_windows.ENDPOINTS[target][version_of(attempt.source)] for target in targets - {None})]
+    for word in re.findall(r"[0-9a-f]*[.:][0-9a-f.:]+(?:/\d+)?", text):
+        with suppress(ValueError):
+            network = ipaddress.ip_network(word.rstrip(".:"), strict=False)
+            if any(ipaddress.ip_address(end) in network for end in ends):
+                return True
+    return False
+
+
+def wrong_losses(entries, broken, inventories):
+    red = [text for entry in entries if entry.is_loss for text in entry.texts]
+    # A line names only its first targets.
+    red += [target for entry in entries for effect in entry.effects if effect.is_loss
+            for target in effect.targets if "default/" in target]
+    # No node knows the hosts beyond the router. A plan can only say that a new pool would cover them.
+    covering = [entry.text for entry in entries if set(entry.names) & set(random_windows.DISABLED_POOLS)]
+    for attempt in broken:
+        if not any(is_about(text, attempt, inventories) for text in (red if attempt.service else red + covering)):
+            yield f"no red line for {attempt}"
+    for text in red:
+        # A plan cannot know that a removed pool has no pods.
+        has_no_pods = " removed" in text and any(pool in text for pool in random_windows.NODE_NETWORK_POOLS)
+        if not has_no_pods and not any(is_about(text, attempt, inventories) for attempt in broken):
+            yield f"nothing breaks of: {text}"
+
+
+def wrong_addresses(entries, before, after):
+    """Yield the frontends that a loss names, although all their connections keep working."""
+    for effect in (effect for entry in entries for effect in entry.effects if effect.is_loss):
+        frontends = [match.groups() for target in effect.targets
+                     if (match := re.search(r"\[?([0-9a-f.:]{7,})\]?:(\d+)$", target))]
+        if closed := re.match(r"node ports close on (.*?): default", effect.text):
+            frontends = [(address, target.split()[1]) for target in effect.targets
+                         for address in _expanded(closed[1].split(", "))]
+        for address, port in frontends:
+            worked = {attempt for attempt in before if (attempt.destination, attempt.port) == (address, int(port))}
+            if worked and worked <= after:
+                yield f"{address} port {port} keeps working: {effect.text}"
+
+
+def _expanded(addresses):
+    for address in addresses:
+        prefix, _bracket, numbers = address.partition("[")
+        yield from (prefix + number for number in re.findall(r"\d+", numbers) or [""])
+
+
+def wrong_entries(entries, edits, changing):
+    shown = Counter((entry.kind, name) for entry in entries if entry.kind != EntryKind.NOTE
+                    for name in entry.names or [entry.title])
+    yield from (f"{number} entries for {edit}" for edit, number in shown.items() if number != (edit in edits))
+    yield from (f"no entry for {edit}" for edit, module in edits.items() if module in changing and edit not in shown)
+
+
+def lost(fleet, entry):
+    return {(host, change.key) for harm in fleet.verdict.harms_of(entry.subjects, entry.hosts)
+            for change in harm.connections for host in harm.hosts}
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize(("seed", "rounds"), [
+    (1002, 2), *(pytest.param(seed, ROUNDS_OF_A_SEED, marks=pytest.mark.slow) for seed in SEEDS)])
+def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed, rounds, tmp_path):
+    chance, healthy = random.Random(seed), random_windows.Inventory()
+    with ExitStack() as stack:
+        windows, inventory, losses, problems = Windows(stack, tmp_path, seed), healthy, 0, []
+        windows.apply(inventory)
+        expected = {attempt for attempt in ATTEMPTS if attempt.port != 8000 and not (
+            attempt.service == "web" and attempt.destination in random_windows.balancer_ips("web"))}
+        end = time.monotonic() + LONG
+        while (before := windows.network.working(ATTEMPTS, 0.1)) != expected:
+            assert time.monotonic() < end, before ^ expected
+        for number in range(rounds):
+            if inventory.is_misleading:
+                windows.apply(inventory := healthy)
+                before = windows.network.working(ATTEMPTS)
+            old, inventory = inventory, copy.deepcopy(inventory)
+            for name, value in copy.deepcopy(vars(healthy)).items():
+                if chance.random() < 0.3:
+                    setattr(inventory, name, value)
+            edits = [inventory.edit(chance) for _edit in range(chance.randint(1, 4))]
+            fleet, is_refused = windows.plan(inventory)
+            wrong = list(wrong_entries(fleet.entries, edits_between(old, inventory), windows.changing))
+            red = [entry for entry in fleet.entries if entry.is_loss]
+            assert bool(fleet.verdict.refused) == is_refused == bool(red)
+            # One edit of a window is taken back, because that costs another plan.
+            if not wrong and red and lost(fleet, entry := red[number % len(red)]):
+                without = windows.judge(windows.plans(taken_back(entry, old, inventory)), [])[0]
+                if lost(fleet, entry) <= lost(without, entry):
+                    wrong.append(f"the loss stays without {entry.head}")
+            windows.apply(inventory)
+            after = windows.network.working(ATTEMPTS)
+            wrong += [*wrong_losses(fleet.entries, before - after, (old, inventory)),
+                      *wrong_addresses(fleet.entries, before, after)]
+            report = [f"round {number}: {edits}", *(line for line, _is_red in terminal_lines(fleet.entries))]
+            print(*report, sep="\n")
+            problems += [*report, *wrong[:5], f"before: {old}"] if wrong else []
+            before, losses = after, losses + bool(red)
+        assert not problems, "\n".join(problems)
+        assert losses

@@ -1,0 +1,40 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Plans the modules of a node as the playbook plan does, with forked modules instead of Ansible."""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
+from ansible_collections.metal.nodenet.plugins.modules import (
+    calico_masq,
+    floating_ip,
+    kube_nat_chains,
+    service_loop_block,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
+
+MODULES = {module.__name__.rpartition(".")[2]: module
+           for module in (kube_nat_chains, calico_masq, floating_ip, service_loop_block)}
+
+
+class ForkedModules(NodeModules):
+    """The modules on a node. ``options``: those of each module."""
+
+    def __init__(self, node, options):
+        self._node, self._host, self.sent, self.commands = node, node.name, options, []
+
+    def command(self, name, arguments):
+        self.commands.append(name)
+        return self._node.run_module(plan_commands, arguments, True)
+
+    def results(self, check):
+        results = {name: self._node.run_module(MODULES[name], options, check) for name, options in self.sent.items()}
+        assert not [result["msg"] for result in results.values() if result.get("failed")]
+        return results
+
+    def plan(self):
+        results = self.results(check=True)
+        outlook = self.outlook(results)
+        return NodePlan(self.with_causes(results, outlook), outlook)

@@ -1,0 +1,31 @@
+#!/bin/bash
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+# The nodes and the export of the README's example. The nodes are network namespaces.
+for number in 1 2; do
+  ip netns add "node$number"
+  ip -n "node$number" link set lo up
+  ip -n "node$number" link add eth0 up type veth peer name peer
+  ip -n "node$number" link set peer up
+  ip -n "node$number" addr add "192.0.2.1$number/24" dev eth0
+done
+mkdir group_vars
+cat >group_vars/all.yml <<'END'
+ansible_connection: metal.nodenet.netns
+ansible_python_interpreter: "{{ ansible_playbook_python }}"
+ansible_become: false
+ansible_pipelining: true
+node_state_dir: "/run/nodenet-{{ inventory_hostname }}"
+node_prerequisites: false
+node_families: [ipv4]
+persistence_units: never
+END
+cat >cluster.json <<'END'
+{"apiVersion": "v1", "kind": "List", "items": [
+ {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"},
+  "spec": {"clusterIP": "10.96.0.80", "ports": [{"name": "http", "port": 80}]}},
+ {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+  "metadata": {"name": "web", "labels": {"kubernetes.io/service-name": "web"}},
+  "ports": [{"name": "http", "port": 8080}], "endpoints": [{"addresses": ["10.244.1.11"]}]}]}
+END
