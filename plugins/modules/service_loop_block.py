@@ -153,7 +153,8 @@ option_changes:
   description:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
-      kube-proxy or, with O(remember=true), from the last-applied configuration.
+      kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
+      the variable of the option.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict
@@ -200,7 +201,8 @@ traffic:
       range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
       about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
     - A change of a Service has the C(addresses) and C(port) of its frontend, and C(frontend) says whether that is
-      V(added), V(removed) or V(kept). A node port has no addresses.
+      V(added), V(removed) or V(kept). A node port has no addresses. If it opens or closes on some addresses of the
+      node, C(node_addresses) has these. C(interfaces) names those on which a filter ends or begins masquerading.
     - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
       V(no-pod) or V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the
       hosts in new pools that pods lose.

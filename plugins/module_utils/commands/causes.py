@@ -36,7 +36,7 @@ from ..trace.compare.footprints import Footprint, Footprints, aspects_of
 from ..trace.compare.rows import Row, RowContent, compared_rows, describe_row, listed_rows
 from ..trace.compare.traffic import row_key
 from ..trace.model.limits import MOST_DESTINATIONS
-from ..trace.model.ranges import intersect, only, union
+from ..trace.model.ranges import Ranges, intersect, only, union
 from ..trace.model.values import network_ranges
 from .outlook import entries_in, plans_on
 
@@ -180,11 +180,8 @@ class _Search:
             compared = compared_rows([with_surroundings(change, whole.node) for change in whole.changes],
                                      whole.service_of, limit)
         rows, comparisons, error = compared
-        sides = (entries_in(change.before for change in whole.changes),
-                 entries_in(change.after for change in whole.changes))
         unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), error)
-        return _Planned(rows, unfinished, [{(kind, *entry) for kind, values in side.items() for entry in values.items()}
-                                           for side in sides])
+        return _Planned(rows, unfinished, _entries_around(whole))
 
     def _causes(self, row: Row, content: RowContent, aspect: str, entries: Sequence[str]) -> dict[str, Any]:
         """Return the causes of an effect, and whether it needs them all. ``entries``: those that the row is about."""
@@ -204,18 +201,26 @@ class _Search:
         return {"causes": list(dict.fromkeys(named)), "needs_all": len(needed) > 1}
 
 
+def _entries_around(whole: WholeRun) -> list[set[tuple[str, str, str]]]:
+    sides = entries_in(change.before for change in whole.changes), entries_in(change.after for change in whole.changes)
+    return [{(kind, *entry) for kind, values in side.items() for entry in values.items()} for side in sides]
+
+
+def _ends(row: Row, content: RowContent) -> list[Ranges]:
+    """Return the clients of a row, and its destinations with their receivers. What it is listed under comes first."""
+    footprint = Footprint.of(content)
+    receivers = union(outcome.address for change in content.changes for outcome in (*change.before, *change.after))
+    ends = [union([footprint.destinations, receivers]), footprint.remote]
+    return ends[::-1] if only(footprint.destinations) is None and not row.place.title else ends
+
+
 def _named(other: _Without, row: Row, content: RowContent, entries: Sequence[str]) -> list[_Cause]:
     """Return the options of an edit, or else those of its entries that concern a row."""
     module = other.edit.module
     if other.edit.options:
         return [(OPTION, module, name) for name in other.edit.options]
     changed = [entry for entry in other.entries if family_of(entry.partition("/")[0]) == row.family]
-    footprint = Footprint.of(content)
-    receivers = union(outcome.address for change in content.changes for outcome in (*change.before, *change.after))
-    ends = [union([footprint.destinations, receivers]), footprint.remote]
-    if only(footprint.destinations) is None and not row.place.title:
-        # The row is listed under its clients.
-        ends.reverse()
+    ends = _ends(row, content)
     candidates = [[entry for entry in changed if entry in entries],
                   *([entry for entry in changed if intersect(network_ranges(entry), end)] for end in ends), changed]
     return [(ENTRY, module, entry) for entry in next(filter(None, candidates), ())] or [(OBJECTS, module, "")]

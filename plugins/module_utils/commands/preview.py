@@ -96,9 +96,7 @@ def preview(request: PreviewRequest, node: NodeState) -> dict[str, Any]:
             run.attempt(name, run.propose)
     result: dict[str, Any] = {"changed": False, "modules": {name: _as_json(run.results[name])
                                                             for name in request.modules}, "crashes": run.crashes}
-    for name in request.concerned:
-        if MODULES[name].has_services and name in run.settled and run.results[name].changed:
-            result["modules"][name][CAUSES] = {"services": service_edits(*run.objects)}
+    _add_service_edits(result["modules"], run.objects)
     if joint:
         for plan in run.plans:
             joint.follow(plan)
@@ -108,6 +106,12 @@ def preview(request: PreviewRequest, node: NodeState) -> dict[str, Any]:
         # The objects say where the pods are. A new one has no route yet.
         result["outlook"]["pods"] = {}
     return result
+
+
+def _add_service_edits(results: Mapping[str, dict[str, Any]], objects: PreviewObjects) -> None:
+    for name, result in results.items():
+        if MODULES[name].has_services and result["changed"]:
+            result[CAUSES] = {"services": service_edits(*objects)}
 
 
 class _Settled(NamedTuple):

@@ -75,11 +75,7 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
     effects = effect_lines([row for row in lost if row not in own], hosts)
     warnings = list(warnings_of([row.change for row in rows]))
     if own:
-        text = "its pods lose the outside, unless that has a route to them"
-        if sign == ADDED:
-            covered = first_of(filter(None, (row.change.covered_hosts for row in own)))
-            text = f"it no longer counts as the outside, so pods lose the hosts in {covered or edit.name}"
-        effects.insert(0, _own_line(text, own, hosts))
+        effects.insert(0, _own_line(_pool_loss(edit, own), own, hosts))
     elif sign == ADDED and any(_is_beyond(edit.name, outlook.before.get(POOLS, ())) for outlook in outlooks.values()):
         effects.append(EffectLine("its addresses no longer count as the outside"))
     if sign == ADDED:
@@ -87,11 +83,22 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
     return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name])
 
 
+def _pool_loss(edit: Edit, rows: Sequence[CausedChange]) -> str:
+    if edit.old is not None:
+        return "its pods lose the outside, unless that has a route to them"
+    covered = first_of(filter(None, (row.change.covered_hosts for row in rows)))
+    return f"it no longer counts as the outside, so pods lose the hosts in {covered or edit.name}"
+
+
+def _is_forwarded(row: CausedChange) -> bool:
+    return not (row.change.service or row.change.floating_ip)
+
+
 def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange]) -> Entry:
     """Return the entry for a blocked range."""
     sign, detail = _values(edit, _STOPPED)
     lost = [row for row in rows if row.change.is_loss]
-    own = [row for row in lost if edit.new and not (row.change.service or row.change.floating_ip)]
+    own = list(filter(_is_forwarded, lost)) if edit.new else []
     effects, result = effect_lines([row for row in lost if row not in own], hosts), _STOPPED.get(edit.new or "")
     if own:
         effects.insert(0, _own_line(f"forwarded traffic to it is {result}", own, hosts))

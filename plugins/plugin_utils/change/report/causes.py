@@ -82,14 +82,18 @@ class HostEdits:
                 else:
                     self.unedited.add((kind, name))
 
+    @property
+    def is_cut_short(self) -> bool:
+        """Whether more connections can change than the traffic lists."""
+        return bool(self.traffic and (self.traffic.unfinished or self.traffic.count > len(self.traffic.known_changes)))
+
     def edits(self) -> list[Edit]:
         """Return those that have an entry even without effects."""
         edits = [*self._options.values(), *(edit for edits in self._entries.values() for edit in edits)]
         proxy = [module for module in self.changing if module.name == "kube_nat_chains" and module.plan_sha256]
-        is_cut = self.traffic and (self.traffic.unfinished or self.traffic.count > len(self.traffic.known_changes))
         for name, (_sign, fields) in (self.services or {}).items() if proxy else ():
             # A plan for current endpoints lists their movement separately.
-            if any(field[0] != "endpoints" for field in fields) or (is_cut and not proxy[0].review):
+            if any(field[0] != "endpoints" for field in fields) or (self.is_cut_short and not proxy[0].review):
                 edits.append(Edit(EntryKind.SERVICE, name))
         return edits
 
@@ -113,15 +117,15 @@ class HostEdits:
         edits = list(dict.fromkeys(edit for cause in (search or {}).get("causes", ())
                                    for edit in self._edits_of(change, *cause)))
         if search and edits and search["needs_all"]:
-            others = {edit: [other.detail or other.title for other in edits
-                             if other != edit and (other.kind != edit.kind or edit.kind == EntryKind.OPTION)]
-                      for edit in edits}
-            return [(edit, f"together with {', '.join(names)}" if names else "") for edit, names in others.items()]
-        edits = edits or self._subjects(change)
-        if not edits and self._options and search is None:
-            note = "" if self._is_preview and len(self._options) == 1 else "presumed cause"
-            return [(edit, note) for edit in self._options.values()]
-        return [(edit, "") for edit in edits or [self._unexplained()]]
+            return [(edit, _together(edit, edits)) for edit in edits]
+        if edits := edits or self._subjects(change):
+            return [(edit, "") for edit in edits]
+        return self._presumed() if self._options and search is None else [(self._unexplained(), "")]
+
+    def _presumed(self) -> list[tuple[Edit, str]]:
+        """Return the options. A preview has no drift, so its only option is certain."""
+        note = "" if self._is_preview and len(self._options) == 1 else "presumed cause"
+        return [(edit, note) for edit in self._options.values()]
 
     def _edits_of(self, change: Change, kind: str, module: str, name: str) -> list[Edit]:
         """Return the edits for a cause that the node has found."""
@@ -148,13 +152,16 @@ class HostEdits:
             return edits
         if change.entries and not self.unedited:
             return [Edit(EntryKind.OBJECT, name, detail="its old value is unknown") for name in change.entries]
+        return [Edit(EntryKind.SERVICE, change.service_name)] if self._is_of_service(change) else []
+
+    def _is_of_service(self, change: Change) -> bool:
         if self.services is not None:
             is_edited = change.service_name in self.services
         else:
             is_edited = bool(change.service) and not self._has_same_objects() and not change.node_addresses
         if self._options and change.frontend in ("", FrontendChange.KEPT) and not self._search.get("rows"):
             is_edited = is_edited and not (change.node_addresses or OF_SOURCES.issuperset(change.effects))
-        return [Edit(EntryKind.SERVICE, change.service_name)] if is_edited else []
+        return is_edited
 
     def _has_same_objects(self) -> bool:
         return any(module.has_same_objects for module in self.changing if module.name == "kube_nat_chains")
@@ -168,6 +175,13 @@ class HostEdits:
         if all(module.name in known or module.has_same_objects for module in self.changing if module.plan_sha256):
             return _DRIFT
         return Edit(EntryKind.UNKNOWN, "unknown cause", detail="drift, or an edit whose old value is unknown")
+
+
+def _together(edit: Edit, edits: Sequence[Edit]) -> str:
+    """Return the note about the other edits that an effect needs. Entries of one kind each cause a part of it."""
+    names = [other.detail or other.title for other in edits
+             if other != edit and (other.kind != edit.kind or edit.kind == EntryKind.OPTION)]
+    return f"together with {', '.join(names)}" if names else ""
 
 
 def _option_edit(module: str, option: Mapping[str, Any]) -> Edit:

@@ -144,6 +144,10 @@ def _phrases(change: Change, without: Collection[str]) -> list[tuple[str, bool]]
     if change.frontend and not any(outcome.endpoint for outcome in (*change.before, *change.after)):
         # These connections only fail in another way.
         return [(_PHRASES[Effect.UNKNOWN], False)] if Effect.UNKNOWN in change.effects else []
+    return _harmless_phrases(change, without)
+
+
+def _harmless_phrases(change: Change, without: Collection[str]) -> list[tuple[str, bool]]:
     effects = [Effect(effect) for effect in change.effects]
     if not OF_SOURCES.issuperset(effects):
         # Other endpoints can also mean other sources, which the details have.

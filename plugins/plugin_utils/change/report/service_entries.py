@@ -12,6 +12,7 @@ from typing import NamedTuple
 from ....module_utils.kube_proxy.service_edits import ENDPOINTS, TARGET_PORTS, Field, endpoint_fields
 from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
+from ...common.report.traffic import Outcome
 from ...common.report.values import first_of
 from ..verdict import Verdict
 from .causes import CausedChange, HostEdits
@@ -76,10 +77,15 @@ def _in_rules(rows: Sequence[CausedChange]) -> tuple[str, tuple[Field, ...] | No
             change.addresses for change in changes):
         return ADDED, ()
     moved = [change for change in changes if Effect.ENDPOINTS in change.effects and not change.is_loss]
-    old, new = ([outcome.endpoint.rpartition(":") for change in moved for outcome in getattr(change, side)
-                 if outcome.endpoint] for side in ("before", "after"))
-    addresses, ports = ([{endpoint[part].strip("[]") for endpoint in side} for side in (old, new)] for part in (0, 2))
-    return CHANGED, tuple(endpoint_fields(addresses[0], addresses[1], ports[0], ports[1])) or None
+    old_addresses, old_ports = _endpoints(change.before for change in moved)
+    new_addresses, new_ports = _endpoints(change.after for change in moved)
+    return CHANGED, tuple(endpoint_fields(old_addresses, new_addresses, old_ports, new_ports)) or None
+
+
+def _endpoints(sides: Iterable[Sequence[Outcome]]) -> tuple[set[str], set[str]]:
+    """Return the addresses and the ports."""
+    parts = [outcome.endpoint.rpartition(":") for outcomes in sides for outcome in outcomes if outcome.endpoint]
+    return {address.strip("[]") for address, _colon, _port in parts}, {port for _address, _colon, port in parts}
 
 
 def _effects(edits: Sequence[_ServiceEdit], hosts: Sequence[str]) -> list[EffectLine]:
@@ -91,27 +97,29 @@ def _effects(edits: Sequence[_ServiceEdit], hosts: Sequence[str]) -> list[Effect
     return effect_lines(rows, hosts, len(edits) > 1, list(without))
 
 
+def _warnings(edits: Sequence[_ServiceEdit]) -> list[str]:
+    warnings = list(warnings_of([row.change for edit in edits for row in edit.rows]))
+    ports = first_of(new for edit in edits for name, _old, new in edit.fields or () if name == TARGET_PORTS)
+    return [*warnings, f"check that the pods listen on port {ports}"] if ports else warnings
+
+
 def _entry(edit: _ServiceEdit) -> Entry:
-    effects, warnings = _effects([edit], edit.hosts), list(warnings_of([row.change for row in edit.rows]))
+    effects, warnings = _effects([edit], edit.hosts), _warnings([edit])
     detail = "; ".join(f"{name} {old} → {new}" for name, old, new in edit.fields or ())
     if edit.fields is None:
         detail = "its old values are unknown"
     if edit.sign == ADDED and effects and effects[0].text.endswith(f": {IS_ADDED}"):
         detail = first_of(effects.pop(0).targets)
-    warnings += [f"check that its pods listen on port {new}" for name, _old, new in edit.fields or ()
-                 if name == TARGET_PORTS]
     return Entry(EntryKind.SERVICE, f"Service {edit.name}", edit.hosts, detail, edit.sign, effects, warnings,
                  names=[edit.name])
 
 
 def _shared_entry(edits: Sequence[_ServiceEdit], all_hosts: Mapping[str, HostEdits]) -> Entry:
     hosts, names = list(dict.fromkeys(host for edit in edits for host in edit.hosts)), [edit.name for edit in edits]
-    traffic = [all_hosts[host].traffic for host in hosts if all_hosts[host].services is None]
-    is_cut = any(part and (part.unfinished or part.count > len(part.known_changes)) for part in traffic)
+    is_cut = any(all_hosts[host].is_cut_short and all_hosts[host].services is None for host in hosts)
     effects = [effect for effect in _effects(edits, hosts) if not effect.text.endswith(f": {IS_ADDED}")]
     if not any(effect.is_loss for effect in effects):
         effects.insert(0, EffectLine(first_of(names), targets=names))
     detail = f"other {', '.join(edits[0].field_names)}" if edits[0].field_names else ""
     return Entry(EntryKind.SERVICE, f"{'at least ' if is_cut else ''}{len(edits)} Services", hosts, detail,
-                 edits[0].sign, effects, list(warnings_of([row.change for edit in edits for row in edit.rows])),
-                 names=names)
+                 edits[0].sign, effects, _warnings(edits), names=names)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.trace.compare.effects import Effect
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.traffic import PLAN
+from ...common.report.traffic import PLAN, Change
 from ...common.report.values import first_of
 from ..evidence import Outlook
 from ..proposal.remarks import Remarks
@@ -71,14 +71,15 @@ def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
     changes = [row.change for by_host in of_edits for host, rows in by_host.items() if host in hosts for row in rows]
     harmful = [change for change in changes if change.is_loss or Effect.UNKNOWN in change.effects]
     own = entry.names if entry.kind == EntryKind.SERVICE else entry.subjects
-    # A change can be about several pools, each of which has its own entry.
-    names = set(own)
-    subjects = [cause for change in harmful for cause in change.causes
-                if cause in names or names.isdisjoint(change.causes)]
     return entry._replace(
         is_loss=entry.is_loss or any(change.is_loss for change in changes),
-        subjects=list(dict.fromkeys([*(own if entry.is_loss or not harmful else ()), *subjects])),
+        subjects=list(dict.fromkeys([*(own if entry.is_loss or not harmful else ()), *_subjects(harmful, set(own))])),
         services=list(own) if entry.kind == EntryKind.SERVICE else [])
+
+
+def _subjects(changes: Iterable[Change], own: set[str]) -> list[str]:
+    """Return the subjects of changes. One can be about several pools, each of which has its own entry."""
+    return [cause for change in changes for cause in change.causes if cause in own or own.isdisjoint(change.causes)]
 
 
 def _floating_ip_entries(edits: Mapping[Edit, _ByHost], verdict: Verdict) -> Iterator[Entry]:

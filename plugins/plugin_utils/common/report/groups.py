@@ -188,7 +188,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
-        has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES) or {})
+        has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}))
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

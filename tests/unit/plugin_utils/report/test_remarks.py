@@ -14,8 +14,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import G
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import FACTS_FILE, PreviewFacts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.objects import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.remarks import Remark, RemarkLevel
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.preview import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_entries import with_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
