@@ -195,15 +195,19 @@ class _Search:
         named = [cause for other in (*needed, *partly) for cause in _named(other, row, content, entries)]
         if partly and content.is_loss:
             # A row can have the pods of several pools, of which an edit concerns only one.
-            comparison = content.comparison
-            named += [(ENTRY, "", entry) for part, _from_node in content.failing for entry in explaining_entries(
-                content.changes, bool(row.service), [part], comparison.rules, comparison.judge)]
+            named += _entries_of_parts(row, content)
         return {"causes": list(dict.fromkeys(named)), "needs_all": len(needed) > 1}
 
 
 def _entries_around(whole: WholeRun) -> list[set[tuple[str, str, str]]]:
     sides = entries_in(change.before for change in whole.changes), entries_in(change.after for change in whole.changes)
     return [{(kind, *entry) for kind, values in side.items() for entry in values.items()} for side in sides]
+
+
+def _entries_of_parts(row: Row, content: RowContent) -> list[_Cause]:
+    comparison = content.comparison
+    return [(ENTRY, "", entry) for part, _from_node in content.failing for entry in explaining_entries(
+        content.changes, bool(row.service), [part], comparison.rules, comparison.judge)]
 
 
 def _ends(row: Row, content: RowContent) -> list[Ranges]:

@@ -162,9 +162,10 @@ def wrong_losses(entries, broken, inventories):
             yield f"nothing breaks of: {text}"
 
 
-def wrong_addresses(entries, before, after):
+def wrong_addresses(entries, before, after, routes):
     """Yield the frontends that a loss names, although all their connections keep working."""
-    for effect in (effect for entry in entries for effect in entry.effects if effect.is_loss):
+    for entry, effect in ((entry, effect) for entry in entries for effect in entry.effects if effect.is_loss):
+        hosts = re.findall(r" on (node\d)", effect.text) or entry.hosts
         frontends = [match.groups() for target in effect.targets
                      if (match := re.search(r"\[?([0-9a-f.:]{7,})\]?:(\d+)$", target))]
         if closed := re.match(r"node ports close on (.*?): default", effect.text):
@@ -172,7 +173,8 @@ def wrong_addresses(entries, before, after):
                          for address in _expanded(closed[1].split(", "))]
         for address, port in frontends:
             worked = {attempt for attempt in before if (attempt.destination, attempt.port) == (address, int(port))}
-            if worked and worked <= after:
+            # The router sends an address of a load balancer to one node only.
+            if worked and worked <= after and routes.get(address, hosts[0]) in hosts:
                 yield f"{address} port {port} keeps working: {effect.text}"
 
 
@@ -228,7 +230,7 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
             windows.apply(inventory)
             after = windows.network.working(ATTEMPTS)
             wrong += [*wrong_losses(fleet.entries, before - after, (old, inventory)),
-                      *wrong_addresses(fleet.entries, before, after)]
+                      *wrong_addresses(fleet.entries, before, after, inventory.routes())]
             report = [f"round {number}: {edits}", *(line for line, _is_red in terminal_lines(fleet.entries))]
             print(*report, sep="\n")
             problems += [*report, *wrong[:5], f"before: {old}"] if wrong else []
