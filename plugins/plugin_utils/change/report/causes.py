@@ -136,7 +136,20 @@ class HostEdits:
             return edits if module else self._entry_edits(change, name)
         if module == "kube_nat_chains" and change.service_name in (self.services or ()):
             return [Edit(EntryKind.SERVICE, change.service_name)]
-        return [Edit(EntryKind.OBJECT, f"other objects of {module}")]
+        sharing = self._with_same_pod(change) if module == "kube_nat_chains" else []
+        return sharing or [Edit(EntryKind.OBJECT, f"other objects of {module}")]
+
+    def _with_same_pod(self, change: Change) -> list[Edit]:
+        """Return the edited Services that explain a new source of a floating IP, because its pod is their endpoint.
+
+        kube-proxy masquerades the connections of each endpoint to itself, also those through a floating IP.
+        """
+        if change.service or change.is_loss or not OF_SOURCES.issuperset(change.effects) or not self.traffic:
+            return []
+        pods = _endpoint_addresses(change)
+        return [Edit(EntryKind.SERVICE, name) for name in dict.fromkeys(
+            other.service_name for other in self.traffic.known_changes
+            if self._is_of_service(other) and pods & _endpoint_addresses(other))]
 
     def _entry_edits(self, change: Change, name: str) -> list[Edit]:
         edits = self._entries.get(name, [])
@@ -152,7 +165,9 @@ class HostEdits:
             return edits
         if change.entries and not self.unedited:
             return [Edit(EntryKind.OBJECT, name, detail="its old value is unknown") for name in change.entries]
-        return [Edit(EntryKind.SERVICE, change.service_name)] if self._is_of_service(change) else []
+        if self._is_of_service(change):
+            return [Edit(EntryKind.SERVICE, change.service_name)]
+        return self._with_same_pod(change)
 
     def _is_of_service(self, change: Change) -> bool:
         if self.services is not None:
@@ -175,6 +190,12 @@ class HostEdits:
         if all(module.name in known or module.has_same_objects for module in self.changing if module.plan_sha256):
             return _DRIFT
         return Edit(EntryKind.UNKNOWN, "unknown cause", detail="drift, or an edit whose old value is unknown")
+
+
+def _endpoint_addresses(change: Change) -> set[str]:
+    endpoints = {outcome.endpoint for outcome in (*change.before, *change.after)} - {""}
+    return {endpoint.rpartition(":")[0].strip("[]") if "]" in endpoint or endpoint.count(":") == 1 else endpoint
+            for endpoint in endpoints}
 
 
 def _together(edit: Edit, edits: Sequence[Edit]) -> str:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
@@ -23,6 +24,7 @@ from .entries import EffectLine
 IS_ADDED = "added"
 #: A line names so many targets, and so many addresses of nodes one by one.
 _MAX_TARGETS, _MAX_ADDRESSES = 6, 4
+_many_pools = re.compile(r"(?:pods of the pool [^ ,]+, ){2,}pods of the pool [^ ,]+(?=,|$)")
 #: The chains in which kube-proxy refuses a frontend that lacks endpoints.
 _WITHOUT_ENDPOINTS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "service-endpoints-check", "nodeport-endpoints-check",
                       "reject-chain")
@@ -93,8 +95,13 @@ def _text(phrase: _Phrase, targets: Sequence[str], changes: Sequence[Change]) ->
     if changes[0].interfaces and not changes[0].service:
         return phrase.text
     if phrase.has_clients:
-        named += f" from {join_first(list(dict.fromkeys(change.source for change in changes)), _MAX_ADDRESSES, '; ')}"
+        clients = dict.fromkeys(_many_pools.sub(_count_pools, change.source) for change in changes)
+        named += f" from {join_first(list(clients), _MAX_ADDRESSES, '; ')}"
     return f"{named}: {phrase.text}"
+
+
+def _count_pools(match: re.Match[str]) -> str:
+    return f"pods of {match[0].count(', ') + 1} pools"
 
 
 def _addresses(changes: Iterable[Change]) -> str:
