@@ -61,6 +61,12 @@ def test_an_option_and_a_replica_have_their_own_effects(host, tmp_path):
     assert lines(failed)[:2] == [lines(fleet)[0], f"{lines(fleet)[1]} (presumed cause)"]
 
 
+def test_nftables_mode_names_the_address_that_closes(host, tmp_path):
+    ForkedModules(host, proxy("10.244.1.5", mode="nftables", nodeport_addresses=["0.0.0.0/0"])).results(check=False)
+    plan = ForkedModules(host, proxy("10.244.1.5", mode="nftables", nodeport_addresses=["192.0.2.0/24"])).plan()
+    assert lines(fleet_of(plan, tmp_path))[1:] == ["node ports close on 172.20.0.11: default/web 30080"]
+
+
 def test_drift_is_no_edit_and_other_endpoints_need_no_search(host, tmp_path):
     ForkedModules(host, proxy("10.244.1.5")).results(check=False)
     moved = ForkedModules(host, proxy("10.244.1.6"))

@@ -149,7 +149,7 @@ def wrong_losses(entries, broken, inventories):
     red = [text for entry in entries if entry.is_loss for text in entry.texts]
     # A line names only its first targets.
     red += [target for entry in entries for effect in entry.effects if effect.is_loss
-            for target in effect.targets if "default/" in target]
+            for target in effect.targets if "default/" in target and "close on localhost:" not in effect.text]
     # No node knows the hosts beyond the router. A plan can only say that a new pool would cover them.
     covering = [entry.text for entry in entries if set(entry.names) & set(random_windows.DISABLED_POOLS)]
     for attempt in broken:
@@ -158,14 +158,16 @@ def wrong_losses(entries, broken, inventories):
     for text in red:
         # A plan cannot know that a removed pool has no pods.
         has_no_pods = " removed" in text and any(pool in text for pool in random_windows.NODE_NETWORK_POOLS)
-        if not has_no_pods and not any(is_about(text, attempt, inventories) for attempt in broken):
+        # No connection of the test goes to localhost, whose node ports a switch of the mode closes.
+        is_of_mode = "close on localhost:" in text
+        if not has_no_pods and not is_of_mode and not any(is_about(text, attempt, inventories) for attempt in broken):
             yield f"nothing breaks of: {text}"
 
 
 def wrong_addresses(entries, before, after, routes):
     """Yield the frontends that a loss names, although all their connections keep working."""
-    for entry, effect in ((entry, effect) for entry in entries for effect in entry.effects if effect.is_loss):
-        hosts = re.findall(r" on (node\d)", effect.text) or entry.hosts
+    for effect, all_hosts in ((line, entry.hosts) for entry in entries for line in entry.effects if line.is_loss):
+        hosts = re.findall(r" on (node\d)", effect.text) or all_hosts
         frontends = [match.groups() for target in effect.targets
                      if (match := re.search(r"\[?([0-9a-f.:]{7,})\]?:(\d+)$", target))]
         if closed := re.match(r"node ports close on (.*?): default", effect.text):

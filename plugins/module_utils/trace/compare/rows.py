@@ -309,7 +309,7 @@ def _frontend(row: Row, comparison: _Comparison, changes: Sequence[TrafficChange
         addresses = [LOCALHOST]
     frontend = FrontendChange.KEPT if had == has else FrontendChange.ADDED if has else FrontendChange.REMOVED
     fields = {"addresses": addresses, "port": packets.destination_port[0], "frontend": frontend.value}
-    return {**fields, **node_port_addresses(rules.before, changes)} if had and has and not remote else fields
+    return fields if remote else {**fields, **node_port_addresses(rules.before, changes)}
 
 
 def _failure(content: RowContent) -> dict[str, Any]:

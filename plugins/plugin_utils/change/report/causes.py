@@ -106,7 +106,10 @@ class HostEdits:
                 for cause in self._causes(change, by_aspect.get(LOSS if change.is_loss else effect)):
                     effects.setdefault(cause, []).append(effect)
             for (edit, note), its_effects in effects.items():
-                yield edit, CausedChange(self.host, change._replace(effects=tuple(its_effects)), note)
+                # A Service adds or removes a node port as a whole.
+                is_whole = edit.kind == EntryKind.SERVICE and change.frontend != FrontendChange.KEPT
+                yield edit, CausedChange(self.host, change._replace(
+                    effects=tuple(its_effects), node_addresses=() if is_whole else change.node_addresses), note)
 
     def _is_edited(self, module: str, entry: str) -> bool:
         if module not in self._search.get("known", ()) or self._search.get("unfinished"):
@@ -173,7 +176,8 @@ class HostEdits:
         if self.services is not None:
             is_edited = change.service_name in self.services
         else:
-            is_edited = bool(change.service) and not self._has_same_objects() and not change.node_addresses
+            is_edited = bool(change.service) and not self._has_same_objects() and not (
+                change.node_addresses and change.frontend == FrontendChange.KEPT)
         if self._options and change.frontend in ("", FrontendChange.KEPT) and not self._search.get("rows"):
             is_edited = is_edited and not (change.node_addresses or OF_SOURCES.issuperset(change.effects))
         return is_edited
