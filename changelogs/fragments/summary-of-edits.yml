@@ -1,6 +1,6 @@
 ---
 minor_changes:
-  - Plans, previews and roles - the summary has one entry for each edit, with its
+  - Change windows - the summary has one entry for each edit, with its
     old and new value and with its effects below it. Drift has its own entry.
     ``plan.json`` has the entries in ``entries``.
   - Roles - in check mode, they save the summary in ``nodenet_dir`` if that is
@@ -8,9 +8,9 @@ minor_changes:
   - Modules - ``option_changes`` also knows the options of a last run without
     ``remember``.
 bugfixes:
-  - Plans - a filter for masquerading has no effect on an endpoint whose route
+  - Change windows - a filter for masquerading has no effect on an endpoint whose route
     uses an interface that the filter keeps.
 breaking_changes:
-  - Plans, previews and roles - the terminal no longer shows the table of chains
+  - Change windows - the terminal no longer shows the table of chains
     and rules, and the sentences in ``changes`` have new wording. Scripts should
     read ``entries`` or ``groups`` in ``plan.json``. ``plan.md`` still has the table.
