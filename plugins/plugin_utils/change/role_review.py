@@ -114,7 +114,7 @@ class HostReview:
 
     def _check_modules(self, role: RoleSteps) -> None:
         """Get the result of each module in check mode, before or instead of its task. Raises ``AnsibleError``."""
-        record, values = self._record, role.variables.raw
+        record, values = self._record, role.values
         for step in record.steps:
             if step == STORED:
                 values[STORED_BEFORE] = role.steps.stored()

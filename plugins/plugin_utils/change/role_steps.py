@@ -32,8 +32,10 @@ class RoleSteps:
         """``action``: the plugin of the task."""
         self._task, self._record = action._task, record
         self.name = "node" if variables.get("nodenet_node_options") else Path(variables.get("role_path")).name
-        self.variables = variables.of_values({**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True,
-                                              "nodenet_node_options": self.name == "node"})
+        #: The values of ``variables``. A task adds the results that the options of later steps can use.
+        self.values = {**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True,
+                       "nodenet_node_options": self.name == "node"}
+        self.variables = variables.of_values(self.values)
         self.steps = HostSteps(action, self.variables, record, self.options)
 
     @property

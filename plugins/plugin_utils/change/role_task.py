@@ -37,7 +37,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         """Return the variables with ``STORED_BEFORE``. A stored configuration would undo a run that stores none."""
         if not variables.get("nodenet_node_options") or (variables.is_on("node_persistence") and not is_removal):
             return variables
-        role.variables.raw[STORED_BEFORE] = stored = role.steps.stored()
+        role.values[STORED_BEFORE] = stored = role.steps.stored()
         return variables.with_values({STORED_BEFORE: stored})
 
     def run_module(options: Options) -> dict[str, Any]:
@@ -46,7 +46,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         result = role.steps.with_of_ansible(role.steps.result(module, role.adjusted(module, options), is_check).result)
         if is_reviewed:
             _add_to_review(record, module, result)
-        return action.with_loop_warning(result, options, variables.raw)
+        return dict(action.with_loop_warning(result, options, variables.raw))
 
     try:
         result = run_task(action._task, variables, run_module, find_stored)
