@@ -1207,9 +1207,9 @@ releases:
     changes:
       breaking_changes:
         - All - Step 1. If the collection writes Calico's rules, run ``calico_host_ips``
-          or the role ``calico_nat`` before you start Felix again. The ipset in
-          calico/node cannot read the sets of revision 6 that an earlier release may
-          have left. The entry on ``calico_host_ips`` below has the details.
+          or the role ``calico_nat`` before you start Felix again. The ipset in calico/node
+          cannot read the sets of revision 6 that an earlier release may have left.
+          The entry on ``calico_host_ips`` below has the details.
         - All - Step 2. In a CI job that previews manifests, replace ``dropped`` and
           ``rejected`` in ``nodenet_refuse`` by ``losses``. Until then, the job misses
           losses, such as a deleted Service.
@@ -1218,8 +1218,8 @@ releases:
           Roles below say which of them have a new meaning, or are now errors.
         - All - Step 4. In your kubeconfig, write ``insecure-skip-tls-verify`` and
           ``provideClusterInfo`` as ``true`` or ``false``, without quotes.
-        - All - Step 5. Do not give ``apply`` less protection than ``plan`` has had, and
-          review the first plan. The other entries of this guide describe changed
+        - All - Step 5. Do not give ``apply`` less protection than ``plan`` has had,
+          and review the first plan. The other entries of this guide describe changed
           results, and what to do if one concerns you.
         - Change windows (preview) - a file that a ``kustomization.yaml`` lists as
           a patch is an error. Preview the output of ``kustomize build``.
@@ -1540,7 +1540,167 @@ releases:
     release_date: '2026-12-30'
   0.6.0:
     changes:
-      release_summary: A lost value or a newer tool never takes rules away.
+      breaking_changes:
+        - All - Step 1. Run ``site.yml --check --diff`` or ``plan`` with the new version.
+          A null, an empty text or a wrong value that now fails is named there, before
+          anything is written.
+        - All - Step 2. On nodes with nft 1.1.2 or later and rules in nftables, run
+          the role or ``apply`` once before kube-proxy or Felix starts there. That
+          repairs the sets of earlier releases.
+        - Change windows - ``losses`` in ``kube_nat_refuse`` or ``calico_nat_refuse``
+          now means the same as in ``node_refuse``. It refuses the losses of all modules
+          of the host, also in ``plan``, and each of these variables applies to each
+          role. Use ``node_accept`` for an intended loss.
+        - Change windows - ``rollback`` fails if it would also undo later changes
+          of a role or a task without a guard. A job that must roll back in any case
+          sets ``nodenet_rollback_run`` to the id of the run.
+        - Change windows - a preview that refuses ``losses`` also fails if an effect
+          is unknown only because its input lacks Pods, Calico's objects or the previous
+          manifest. Complete the export, or accept the object with ``nodenet_accept``.
+        - Change windows - the terminal no longer shows the table of chains and rules,
+          and the sentences in ``changes`` have new wording. Scripts should read ``entries``
+          or ``groups`` in ``plan.json``. ``plan.md`` still has the table.
+        - General - a new plan pins ``node_persistence``, which modules store their
+          configuration, and the directory in which they do. ``apply`` refuses other
+          values. Give ``plan`` the same ``node_persistence``, ``*_remember`` and
+          ``node_state_dir`` as ``apply``.
+        - 'General - each playbook checks the type, choices and limits of its variables
+          before it reads a cluster or a node. These inputs now fail. In ``plan``
+          and ``molecule_init``, an unknown effect in ``nodenet_refuse``, such as
+          ``loss``. In ``plan`` and ``apply``, one in any ``*_refuse`` of any host,
+          also if its module is switched off. An empty text for ``nodenet_dir``, ``nodenet_cluster_file``,
+          ``nodenet_reports`` or ``follow_state_dir``. Null or a list as an item of
+          ``nodenet_reports``. ``false`` for ``nodenet_serial`` or ``nodenet_proposed_base``.
+          Several paths in ``nodenet_saves``. ``true`` or ``false`` for a number,
+          and ``0`` for a path or for a list of names. A word other than true or false
+          in ``nodenet_slice`` or ``nodenet_follow_floating_ips``. Any wrong value
+          that a run did not use, such as ``nodenet_pod_deadline: 0`` without pods,
+          or ``nodenet_commit_confirm_timeout: 1`` without a guard. Correct the value,
+          or remove the variable.'
+        - 'Modules - a null or an empty text that replaces a value of the last run
+          fails before any write, if it would remove or change a rule or lift a restriction.
+          This applies to tasks, the roles, ``plan`` and ``apply``. These inputs now
+          fail in that case: a null list beside ``node_cluster``, such as ``calico_nat_floating_ip_mappings``;
+          a null list with a suffix; null for a limit or another option, such as ``kube_nat_allowed_external_ips``,
+          ``kube_nat_nodeport_addresses``, ``node_name`` or ``exclusive``; an empty
+          text for an option, such as ``interface_filter``; an empty item, as in ``cidrs:
+          [""]``; null or an empty text in an item or an inline object, such as ``masquerade``,
+          ``natOutgoing``, ``loadBalancerSourceRanges`` or ``endpoints``. Write ``[]``
+          for no entries, or leave the variable or field out. A null that the last
+          run had, too, keeps its meaning.'
+        - Modules - a range with host bits, such as ``203.0.113.1/24``, is an error
+          in ``cidrs`` and ``bgp_configuration`` of ``service_loop_block``. Write
+          the network. The BGPConfiguration in ``cluster`` still behaves as in Felix,
+          and the node agent still restores a stored configuration with such a range.
+        - Modules - with nft 1.1.2 or later, a task that creates sets or maps in nftables
+          needs a private network namespace. If it lacks ``CAP_SYS_ADMIN``, or ``user.max_net_namespaces``
+          is 0, it fails before it writes, and check mode warns.
+        - Roles - in the first run after the upgrade or after a reboot, a null list
+          with a suffix stops the removal of any entry from its list. Set it to ``[]``.
+          It no longer gets a warning otherwise. On a node without a last-applied
+          configuration, a null or an empty text inside an inline entry stops the
+          first run after the upgrade if that changes existing entries. Remove that
+          field.
+      bugfixes:
+        - Change windows - ``rollback`` also undid, without a word, what a role or
+          a task had changed after the run. It now stops, names these changes, and
+          prints the command that undoes them all. Healing and ``follow`` do not count.
+          ``commit_guard`` returns the changes in ``since_last_run``, and warns when
+          it undoes them.
+        - Change windows - a filter for masquerading has no effect on an endpoint
+          whose route uses an interface that the filter keeps.
+        - Change windows - a working floating IP that is changed to an address without
+          a pod is a loss, if the node's routes or the cluster's Pods show that. Otherwise
+          it gets a warning. The Molecule scenario fails on it if the export tells.
+        - Change windows - each ``systemctl daemon-reload`` on a node restarted the
+          timer of its guard, and so delayed the rollback. The deadline now stays.
+        - Change windows - in a preview, a snapshot or the Pods of one namespace no
+          longer make a pool count as empty.
+        - Change windows - more than 100 other changes no longer hide the loss of
+          a floating IP. Its move passes only if the new node is shown to deliver
+          it. A joint comparison that fails now also fails a plan that refuses losses.
+        - Change windows - with ansible-core 2.22, a value of a vault that is part
+          of a host name, such as the domain, no longer lists the node twice in the
+          last table. Secrets stay masked in the output.
+        - General - ``plan`` no longer passes a loss if ``nodenet_refuse`` has a misspelled
+          effect.
+        - General - null counts as not set for ``nodenet_dir``, ``nodenet_archive``
+          and the options of ``explain`` and ``verify``.
+        - Modules - check mode, the review of the roles and ``plan`` work on a node
+          that does not have iptables, ipset or nft yet. They show the rules, and
+          warn that a real run needs the package. So the first run with ``node_refuse``
+          needs no separate run for the prerequisites. Rules that cannot be read without
+          the command are an error that names them.
+        - Modules - on a node with nft 1.1.2 or later, as on Debian 13, the sets and
+          maps in nftables no longer crash nft 1.0.6 in the images of kube-proxy and
+          Calico. That stopped a running kube-proxy, and it could not take a node
+          back. The next run repairs the sets of earlier releases without a gap for
+          packets, and reports that as a change.
+        - Molecule - the scenario finds the collection if ``collections_path`` in
+          ``ansible.cfg`` names its place. ``molecule_init`` copies that setting into
+          ``molecule.yml``. Add it yourself to a scenario that you already have.
+        - Roles (prerequisites) - if apt cannot install a package, the role updates
+          the package lists and tries once more. Check mode leaves the lists as they
+          are, and warns.
+        - 'Roles - in check mode, a play with batches has one summary and one verdict,
+          after its last batch. A host that has left by ``meta: end_host`` is not
+          listed as failed.'
+      minor_changes:
+        - Change windows - ``nodenet_accept`` and ``node_accept`` accept losses by
+          name or pattern, and in a preview also unknown changes. All others are still
+          refused. A refusal prints the option that accepts it, and the generated
+          CI jobs read the trailer ``Accept-Loss``.
+        - Change windows - ``plan.json`` has the key ``verdict``, which is ``loss``,
+          ``no loss`` or ``unknown`` for all hosts.
+        - Change windows - the summary has one entry for each edit, with its old and
+          new value and with its effects below it. Drift has its own entry. ``plan.json``
+          has the entries in ``entries``.
+        - General - a null for a gate or a protection, such as ``nodenet_refuse``,
+          ``nodenet_strict`` or ``nodenet_fail_on``, gets a warning. So does an empty
+          text that counts as not set, such as ``-e nodenet_plan=``. Write ``[]``
+          or ``false`` to switch one off.
+        - General - all modules run from one archive of the code, which a node keeps
+          with its bytecode in ``/run/nodenet-code``. Ansible no longer packs each
+          module in each run. Audits still leave nothing on a node.
+        - General - from ansible-core 2.23 on, which deprecates it, no action returns
+          ``skipped``. Such a task is then printed as ``ok``. The result of a module
+          that a variable has switched off has ``skip_reason`` in all versions.
+        - General - the manual has 23 pages instead of 45, and the pages for developers
+          are beside ``CONTRIBUTING.md``. On the site, links to the former pages lead
+          to the same sections.
+        - Modules - ``option_changes`` also knows the options of a last run without
+          ``remember``.
+        - Roles - in check mode, they save the summary in ``nodenet_dir`` if that
+          is set, as ``review.html``, ``review.md`` and ``review.json``.
+        - Roles - the new entry point ``review`` judges the changes of all hosts in
+          a first play. A later play with ``serial`` or the strategy ``free`` then
+          accepts a floating IP that moves between its batches. Without it, a run
+          that refuses losses warns.
+        - Roles - the role ``node`` and ``apply`` check prerequisites, all modules
+          and persistence in one execution on each node. If nothing differs, the node
+          is done.
+        - Roles - the role ``node``, ``plan`` and ``apply`` warn if ``calico_nat_*``
+          variables have entries while ``node_calico_nat`` is not set.
+      release_summary: A lost value or a newer tool never takes rules away, and a
+        run without changes costs little more than a ping. One verdict decides about
+        the losses of all hosts, which you can accept by name. The summary has one
+        entry for each edit.
     fragments:
+      - 0.6.0-steps.yml
       - 0.6.0.yml
+      - fresh-node.yml
+      - guard-deadline.yml
+      - lost-values.yml
+      - manual.yml
+      - older-nft.yml
+      - one-archive.yml
+      - resolved-variables.yml
+      - role-looks-once.yml
+      - rollback-later-changes.yml
+      - summary-of-edits.yml
+      - verdict.yml
+    modules:
+      - description: Run another module of the collection on a node
+        name: run_code
+        namespace: ''
     release_date: '2026-12-31'

@@ -123,7 +123,8 @@ argument_specs:
       node_accept: &node_accept
         description:
           - Subjects whose losses are not refused, as the summary prints them, such as C(shop/old-web) or
-            C(198.51.100.10). In a pattern, C(*) stands for any text. Their lines stay in the summary, marked as accepted.
+            C(198.51.100.10). In a pattern, C(*) stands for any text. Their lines stay in the summary, marked as
+            accepted.
         type: list
         elements: str
       node_guard: &node_guard
@@ -168,8 +169,8 @@ argument_specs:
   review:
     short_description: Judge the changes of all hosts, and write nothing
     description:
-      - Prints the summary of a plan, and fails all hosts if a loss is refused. It reads the variables of the entry point
-        C(main).
+      - Prints the summary of a plan, and fails all hosts if a loss is refused. It reads the variables of the entry
+        point C(main).
       - Use it in a first play without C(serial). A later play with batches then knows the changes of all hosts.
     author:
       - The metal.nodenet authors
