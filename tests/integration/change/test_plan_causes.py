@@ -87,6 +87,24 @@ def test_a_filter_names_its_interface_and_spares_an_endpoint_behind_another(host
                                                "pods that leave by eth1 are no longer masqueraded"]
 
 
+def test_a_filter_and_another_edit_of_masquerading_have_their_own_effects(host, tmp_path):
+    def masquerade(second=True, **options):
+        pools = [{"cidr": "10.244.0.0/16", "masquerade": True}, {"cidr": "10.245.0.0/16", "masquerade": second}]
+        return ForkedModules(host, {"calico_masq": {**USUAL, "pools": pools, **options}})
+
+    def effects(modules):
+        return [[effect.text for effect in entry.effects] for entry in fleet_of(modules.plan(), tmp_path).entries]
+
+    masquerade().results(check=False)
+    assert effects(masquerade(False, interface_filter="eth0")) == [
+        ["pods that leave by eth1 are no longer masqueraded"],
+        ["its pods lose the outside, unless that has a route to them"]]
+    masquerade(interface_filter="eth0").results(check=False)
+    of_filter, (of_source,) = effects(masquerade(interface_filter="eth+", nat_outgoing_address="192.0.2.11"))
+    assert of_filter == ["pods that leave by eth1 are now masqueraded"]
+    assert of_source.endswith("the source changes from the node's address to 192.0.2.11")
+
+
 @pytest.mark.slow
 def test_six_edits_on_three_dual_stack_nodes(tmp_path):
     old, new = Inventory(ranges=set()), Inventory(ranges=set(SERVICE_RANGES), node_ports=NODE_PORT_NETWORKS[1],

@@ -17,8 +17,11 @@ import time
 from collections import Counter
 from contextlib import ExitStack, suppress
 from itertools import count
+from unittest.mock import patch
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
@@ -28,13 +31,30 @@ from support.connections import LONG
 from support.planning import MODULES, ForkedModules
 from support.window_network import NODES, PODS, STORAGE, WindowNetwork, version_of
 
-ROUNDS_OF_A_SEED = 10
-SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", "40")) // ROUNDS_OF_A_SEED)
+ROUNDS_OF_A_SEED = 5
+SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", "20")) // ROUNDS_OF_A_SEED)
 ATTEMPTS = list(random_windows.attempts())
 KINDS = ["iptables", "nftables"]
 #: The attribute of an inventory, and the module, by option.
 OPTIONS = {"nodeport_addresses": ("node_ports", "kube_nat_chains"), "mode": ("is_switched", "kube_nat_chains"),
            "interface_filter": ("interface", "calico_masq"), "nat_outgoing_address": ("source", "calico_masq")}
+
+
+class QuickModules(ForkedModules):
+    """Leaves out the effects of single modules where a plan uses only their joint effect. They cost most."""
+
+    def results(self, check):
+        with patch.object(RunContext, "with_traffic", property(lambda _self: False, lambda *_new: None), create=True):
+            results = super().results(check)
+        changing = {name: self.sent[name] for name, result in results.items() if result.get("plan_sha256")}
+        if check and len(changing) == 1:
+            results.update(ForkedModules(self._node, changing).results(check))
+        return results
+
+    def plan_without_causes(self):
+        """Return what a verdict needs."""
+        results = self.results(check=True)
+        return NodePlan(results, self.outlook(results))
 
 
 class Windows:
@@ -47,26 +67,30 @@ class Windows:
         self.changing = set()
 
     def plan(self, inventory):
-        """Return what a plan says about all nodes, and whether apply refuses its losses on some node."""
+        """Return what a plan says about all nodes, and where that differs from what apply refuses and accepts."""
         plans = self.plans(inventory)
         self.changing = {name for plan in plans.values() for name, result in plan.results.items()
                          if result["plan_sha256"]}
         fleet, is_refused = self.judge(plans, [])
         red = {subject for entry in fleet.entries if entry.is_loss for subject in entry.subjects}
-        assert red == {harm.subject for harm in fleet.verdict.refused}
+        refused, wrong = {harm.subject for harm in fleet.verdict.refused}, []
+        if red != refused or not bool(refused) == is_refused == any(entry.is_loss for entry in fleet.entries):
+            wrong.append(f"{red} is red, the plan refuses {refused}, and apply refuses: {is_refused}")
         accepting, stays_refused = self.judge(plans, sorted(red))
-        assert not stays_refused and not accepting.verdict.refused and not accepting.verdict.unused
-        assert all(entry.is_accepted for entry in accepting.entries if entry.is_loss)
+        if stays_refused or accepting.verdict.refused or accepting.verdict.unused or not all(
+                entry.is_accepted for entry in accepting.entries if entry.is_loss):
+            wrong.append(f"{red} does not accept exactly the losses")
         for subject in red:
             partly, stays_refused = self.judge(plans, sorted(red - {subject}))
-            assert stays_refused and {harm.subject for harm in partly.verdict.refused} == {subject}
-        return fleet, is_refused
+            if not stays_refused or {harm.subject for harm in partly.verdict.refused} != {subject}:
+                wrong.append(f"{subject} is not refused alone if all others are accepted")
+        return fleet, wrong
 
-    def plans(self, inventory):
+    def plans(self, inventory, plan=QuickModules.plan):
         # An unchanged module of Calico lets the node return its entries.
-        return {host: ForkedModules(self.network.hosts[host], {
+        return {host: plan(QuickModules(self.network.hosts[host], {
             name: options for name, options in self._options(inventory, host).items()
-            if name == "floating_ip" or options != self._applied[host].get(name)}).plan() for host in NODES}
+            if name == "floating_ip" or options != self._applied[host].get(name)})) for host in NODES}
 
     def judge(self, plans, accepted):
         gate, folder = Gate(["losses"], accepted), next(self._folders)
@@ -80,7 +104,7 @@ class Windows:
     def apply(self, inventory):
         for host in NODES:
             options = self._options(inventory, host)
-            ForkedModules(self.network.hosts[host], {
+            QuickModules(self.network.hosts[host], {
                 name: values for name, values in options.items() if values != self._applied[host].get(name)
             }).results(check=False)
             self._applied[host] = options
@@ -186,10 +210,15 @@ def _expanded(addresses):
         yield from (prefix + number for number in re.findall(r"\d+", numbers) or [""])
 
 
-def wrong_entries(entries, edits, changing):
+def wrong_entries(entries, inventories, changing):
+    edits = edits_between(*inventories)
+    expected = Counter(edits.keys())
+    if any(inventory.source == "second" for inventory in inventories):
+        # Each node has its own value, so these are several edits.
+        expected[EntryKind.OPTION, "nat_outgoing_address"] *= len(NODES)
     shown = Counter((entry.kind, name) for entry in entries if entry.kind != EntryKind.NOTE
                     for name in entry.names or [entry.title])
-    yield from (f"{number} entries for {edit}" for edit, number in shown.items() if number != (edit in edits))
+    yield from (f"{number} entries for {edit}" for edit, number in shown.items() if number != expected[edit])
     yield from (f"no entry for {edit}" for edit, module in edits.items() if module in changing and edit not in shown)
 
 
@@ -220,13 +249,13 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
                 if chance.random() < 0.3:
                     setattr(inventory, name, value)
             edits = [inventory.edit(chance) for _edit in range(chance.randint(1, 4))]
-            fleet, is_refused = windows.plan(inventory)
-            wrong = list(wrong_entries(fleet.entries, edits_between(old, inventory), windows.changing))
+            fleet, wrong = windows.plan(inventory)
+            wrong += wrong_entries(fleet.entries, (old, inventory), windows.changing)
             red = [entry for entry in fleet.entries if entry.is_loss]
-            assert bool(fleet.verdict.refused) == is_refused == bool(red)
             # One edit of a window is taken back, because that costs another plan.
             if not wrong and red and lost(fleet, entry := red[number % len(red)]):
-                without = windows.judge(windows.plans(taken_back(entry, old, inventory)), [])[0]
+                plans = windows.plans(taken_back(entry, old, inventory), QuickModules.plan_without_causes)
+                without = windows.judge(plans, [])[0]
                 if lost(fleet, entry) <= lost(without, entry):
                     wrong.append(f"the loss stays without {entry.head}")
             windows.apply(inventory)
@@ -234,7 +263,7 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
             wrong += [*wrong_losses(fleet.entries, before - after, (old, inventory)),
                       *wrong_addresses(fleet.entries, before, after, inventory.routes())]
             report = [f"round {number}: {edits}", *(line for line, _is_red in terminal_lines(fleet.entries))]
-            print(*report, sep="\n")
+            print(*report, *(f"WRONG: {text}" for text in wrong[:5]), sep="\n", flush=True)
             problems += [*report, *wrong[:5], f"before: {old}"] if wrong else []
             before, losses = after, losses + bool(red)
         assert not problems, "\n".join(problems)

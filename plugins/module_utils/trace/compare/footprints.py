@@ -51,11 +51,11 @@ class Footprints:
     """The changed connections of one plan."""
 
     def __init__(self, rows: Iterable[tuple[Row, RowContent]]) -> None:
-        self._by_aspect: dict[tuple[str, str, str], list[Footprint]] = defaultdict(list)
+        self._by_aspect: dict[tuple[str, str, str, str], list[Footprint]] = defaultdict(list)
         for row, content in rows:
             footprint = Footprint.of(content)
             for aspect in {*aspects_of(row, content), *(effect.value for effect in row.effects)}:
-                self._by_aspect[row.family, row.service, aspect].append(footprint)
+                self._by_aspect[row.family, row.service, row.interfaces, aspect].append(footprint)
 
     def has_some(self, row: Row, aspect: str, footprint: Footprint) -> bool:
         """Return whether some of these connections have that effect in this plan, too."""
@@ -67,4 +67,4 @@ class Footprints:
         return not any(subtract(footprint[field], union(other[field] for other in others)) for field in range(3))
 
     def _overlapping(self, row: Row, aspect: str, footprint: Footprint) -> Iterator[Footprint]:
-        return filter(footprint.overlaps, self._by_aspect.get((row.family, row.service, aspect), ()))
+        return filter(footprint.overlaps, self._by_aspect.get((row.family, row.service, row.interfaces, aspect), ()))

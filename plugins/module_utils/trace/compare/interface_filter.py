@@ -15,11 +15,12 @@ from ..evaluate.path import trace
 from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.describe import describe_interfaces
+from ..model.packets import SOURCE
 from ..model.ranges import ANY, Ranges, interface_names, intersect, only, subtract, union
 from ..model.rules import UNKNOWN
-from .classes import Outcome, Shares, changed_classes
+from .classes import Outcome, PacketClass, Shares, changed_classes
 from .difference import TrafficChange
-from .effects import Effect, effects
+from .effects import OF_SOURCES, Effect, effects
 from .pools import MASQUERADED_POOLS, Pools
 from .traffic import RulesChange
 
@@ -65,15 +66,33 @@ def _is_off_route(change: TrafficChange, shares: Shares, side: RuleSet, rules: R
 class FilterChange:
     """The interfaces with routes on which a new filter ends or begins masquerading."""
 
-    def __init__(self, rules: RulesChange) -> None:
+    def __init__(self, rules: RulesChange, summaries: Summaries) -> None:
+        self._rules, self._summaries = rules, summaries
         old, new = (intersect(_filtered_interfaces(side) or ANY, rules.surroundings.exits)
                     for side in (rules.before, rules.after))
+        self._kept = intersect(old, new)
         self._interfaces = {Effect.UNMASQUERADED: subtract(old, new), Effect.MASQUERADED: subtract(new, old)}
 
-    def interfaces(self, its_effects: Sequence[Effect]) -> str:
-        """Return those on which connections have these effects; usually empty."""
-        names = self._interfaces.get(its_effects[0])
-        return describe_interfaces(names) if names else ""
+    def divided(self, change: TrafficChange, its_effects: Sequence[Effect]) -> list[tuple[TrafficChange, str]]:
+        """Return the parts of a change, each with the interfaces that it is limited to; usually empty.
+
+        Other edits can change the sources of some clients on all interfaces. Raises ``NetfilterError`` if the budget
+        is used up.
+        """
+        names = self._interfaces.get(its_effects[0]) if OF_SOURCES.issuperset(its_effects) else None
+        old, new = _masquerading(change.before), _masquerading(change.after)
+        if not names or old == new:
+            return [(change, "")]
+        classes = _classes_on(self._kept, change, self._rules, self._summaries) if self._kept else ()
+        everywhere = union(who.packets.source for who, before, after in classes
+                           if (_masquerading(before), _masquerading(after)) == (old, new))
+        clients = change.who.packets.source
+        parts = (intersect(clients, everywhere), ""), (subtract(clients, everywhere), describe_interfaces(names))
+        return [(change._replace(who=change.who.restrict(SOURCE, sources)), text) for sources, text in parts if sources]
+
+
+def _masquerading(shares: Shares) -> set[bool]:
+    return {bool(outcome.new_source) for outcome in shares}
 
 
 def _filtered_interfaces(rules: RuleSet) -> Ranges:
@@ -90,7 +109,12 @@ def _ends_masquerading(change: TrafficChange) -> bool:
 def _remains(effect: Effect, change: TrafficChange, interfaces: Ranges, rules: RulesChange,
              summaries: Summaries) -> bool:
     """Return whether the connections that leave on these interfaces have an effect, too."""
+    return any(effect in effects(before, after)
+               for _who, before, after in _classes_on(interfaces, change, rules, summaries))
+
+
+def _classes_on(interfaces: Ranges, change: TrafficChange, rules: RulesChange,
+                summaries: Summaries) -> Iterator[tuple[PacketClass, Shares, Shares]]:
     packets = change.who.packets._replace(out_interface=interfaces)
     old, new = (trace(side, packets, change.from_node, summaries=summaries) for side in (rules.before, rules.after))
-    return any(effect in effects(before, after)
-               for _who, before, after in changed_classes(summaries.diagrams, packets, old, new))
+    return changed_classes(summaries.diagrams, packets, old, new)

@@ -24,7 +24,7 @@ from .classes import Outcome, Shares, differs_for_others
 from .deciding_chains import chains_by_receiver
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
-from .effects import OF_SOURCES, Effect, effects, result_of
+from .effects import Effect, effects, result_of
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
 from .interface_filter import FilterChange, on_exits
@@ -46,6 +46,8 @@ class Row(NamedTuple):
     #: What the outcomes have that the effects are about.
     before: frozenset[object]
     after: frozenset[object]
+    #: The interfaces that the effects are limited to; usually empty.
+    interfaces: str = ""
 
 
 class RowContent(NamedTuple):
@@ -86,9 +88,16 @@ class _Comparison:
         self.judge = LossJudge(rules, self.destinations)
 
     @cached_property
-    def filter(self) -> FilterChange:
-        """What happens to Calico's interface filter."""
-        return FilterChange(self.rules)
+    def _filter(self) -> FilterChange:
+        return FilterChange(self.rules, self._summaries)
+
+    def by_interfaces(self, change: TrafficChange, its_effects: Sequence[Effect]) -> list[tuple[TrafficChange, str]]:
+        """See ``FilterChange.divided``. The change stays whole if that exceeds a limit."""
+        try:
+            return self._filter.divided(change, its_effects)
+        except NetfilterError as error:
+            self.unfinished = self.unfinished or str(error)
+            return [(change, "")]
 
     def content(self, row: Row, changes: Sequence[TrafficChange]) -> RowContent:
         """Return the changes of a row with their failures."""
@@ -166,7 +175,8 @@ def _rows(comparison: _Comparison) -> dict[Row, list[TrafficChange]]:
         protocol = packets.protocol if only(packets.protocol) is not None else ()
         row = Row(comparison.rules.before.family, service, protocol, comparison.destinations.place(change, service),
                    its_effects, _concerned(change.before, its_effects), _concerned(change.after, its_effects))
-        rows.setdefault(row, []).append(change)
+        for part, interfaces in comparison.by_interfaces(change, its_effects):
+            rows.setdefault(row._replace(interfaces=interfaces), []).append(part)
     _join_parts(rows, comparison.destinations)
     return rows
 
@@ -286,8 +296,7 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
                 "only_from_node": all(change.from_node for change in changes),
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
-                "interfaces": comparison.filter.interfaces(row.effects) if OF_SOURCES.issuperset(row.effects) else "",
-                **_frontend(row, comparison, changes), **_failure(content)}
+                "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content)}
     return {"subject": subject, "service": row.service, "family": row.family,
             "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
             "effects": [effect.value for effect in row.effects], "before": before, "after": after,

@@ -81,7 +81,7 @@ def foreign_source_warnings(traffic: Mapping[str, Any]) -> list[str]:
 
 def row_key(change: Mapping[str, Any]) -> str:
     """Return what identifies one of the field's ``changes``."""
-    names = ("family", "service", "protocol", "destination", "source", "failure")
+    names = ("family", "service", "protocol", "destination", "source", "interfaces", "failure")
     return " ".join([*(str(change.get(name, "")) for name in names), *change.get("effects", ())])
 
 
