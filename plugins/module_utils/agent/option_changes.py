@@ -37,10 +37,22 @@ def option_changes(stored: Configuration, new: Configuration, observed: Mapping[
     old_backend, new_backend = _backends(stored), _backends(new)
     if old_backend and new_backend and old_backend != new_backend:
         values["backend"] = old_backend, new_backend
-    values.update(observed)
+    values = with_observed(values, observed)
     names = [*(name for name in _FIRST if name in values), *sorted(values.keys() - _FIRST)]
     return [{"name": name, "before": values[name][0], "after": values[name][1]} for name in names
             if values[name][0] != values[name][1]]
+
+
+def with_observed(known: Mapping[str, tuple[Any, Any]],
+                  observed: Mapping[str, tuple[Any, Any]]) -> dict[str, tuple[Any, Any]]:
+    """Return the old and new values of both. Those that the node shows win, unless they only say less."""
+    values = {**known, **observed}
+    for name in known.keys() & observed.keys():
+        old = known[name][0]
+        # Rules show no networks where these have all addresses. In another mode, an empty list means something else.
+        if observed[name][0] == [] and old and all(str(network).endswith("/0") for network in old):
+            values[name] = old, observed[name][1]
+    return values
 
 
 def given_changes(recorded: Mapping[str, Any], task: ModuleOptions, new: Configuration) -> dict[str, tuple[Any, Any]]:

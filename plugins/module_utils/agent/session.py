@@ -34,7 +34,7 @@ from .last_applied import Configuration
 from .last_input import last_objects, objects_of, recorded_params
 from .lock import locked
 from .lost_values import BlankJudge, record_input
-from .option_changes import given_changes, option_changes
+from .option_changes import given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
 
 
@@ -160,7 +160,7 @@ class _Session:
             result = result._replace(
                 has_same_objects=last_objects(self._task, recorded, self._stored) == objects_of(self._task))
             if replaced.params is None and self._task.exclusive:
-                observed = {**given_changes(recorded, self._task, self._configuration), **observed}
+                observed = with_observed(given_changes(recorded, self._task, self._configuration), observed)
         changes = option_changes(replaced, self._configuration, observed, self._detection.detected or {})
         return result._replace(option_changes=changes or None)
 

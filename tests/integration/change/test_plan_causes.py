@@ -67,6 +67,16 @@ def test_nftables_mode_names_the_address_that_closes(host, tmp_path):
     assert lines(fleet_of(plan, tmp_path))[1:] == ["node ports close on 172.20.0.11: default/web 30080"]
 
 
+def test_beside_a_new_mode_an_option_has_the_old_value_that_was_typed(host, tmp_path):
+    def modules(mode, network):
+        return ForkedModules(host, proxy("10.244.1.5", mode=mode, nodeport_addresses=[network]))
+
+    modules("iptables", "0.0.0.0/0").results(check=False)
+    entries = fleet_of(modules("nftables", "192.0.2.0/24").plan(), tmp_path).entries
+    assert [entry.detail for entry in entries if "172.20.0.11" in str(entry.effects)] == [
+        "nodeport_addresses [0.0.0.0/0] → [192.0.2.0/24]"]
+
+
 def test_drift_is_no_edit_and_other_endpoints_need_no_search(host, tmp_path):
     ForkedModules(host, proxy("10.244.1.5")).results(check=False)
     moved = ForkedModules(host, proxy("10.244.1.6"))
