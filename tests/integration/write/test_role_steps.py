@@ -104,11 +104,11 @@ def plays(values):
             "delegate_to": "localhost", "check_mode": False, "diff": False,
             "vars": {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}}
     shared = {"state_dir": "{{ node_state_dir }}", "node_name": "node1", "remember": True}
-    return [{"hosts": "role", "gather_facts": False, "roles": ["metal.nodenet.node"], "tasks": [save], "vars": {
-                "kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
-                "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
-                "calico_nat_service_loop_block_cidrs": values["cidrs"],
-                "calico_nat_host_ips_addresses": ADDRESSES}},
+    variables = {"kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
+                 "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
+                 "calico_nat_service_loop_block_cidrs": values["cidrs"], "calico_nat_host_ips_addresses": ADDRESSES}
+    return [{"hosts": "role", "gather_facts": False, "roles": ["metal.nodenet.node"], "tasks": [save],
+             "vars": variables},
             {"hosts": "tasks", "gather_facts": False, "module_defaults": {"group/metal.nodenet.nodenet": shared},
              "tasks": [*({f"metal.nodenet.{module}": options, "register": RESULTS[module]}
                          for module, options in tasks.items()), save]}]

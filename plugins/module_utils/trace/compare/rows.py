@@ -174,7 +174,7 @@ def _rows(comparison: _Comparison) -> dict[Row, list[TrafficChange]]:
         its_effects = effects(change.before, change.after, has_no_host)
         protocol = packets.protocol if only(packets.protocol) is not None else ()
         row = Row(comparison.rules.before.family, service, protocol, comparison.destinations.place(change, service),
-                   its_effects, _concerned(change.before, its_effects), _concerned(change.after, its_effects))
+                  its_effects, _concerned(change.before, its_effects), _concerned(change.after, its_effects))
         for part, interfaces in comparison.by_interfaces(change, its_effects):
             rows.setdefault(row._replace(interfaces=interfaces), []).append(part)
     _join_parts(rows, comparison.destinations)
