@@ -159,7 +159,8 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
     assert window.plan(["node2"]) == [
         (f"floating IP {FLOATING}: node1 → node2; {LOST} on node1. the route on node3 leads it to node1", True)]
     third.ip("route", "replace", FLOATING, "via", "192.0.2.12")
-    assert window.plan(["node2"]) == [(f"floating IP {FLOATING}: node1 → node2", False)]
+    assert window.plan(["node2"]) == [(f"floating IP {FLOATING}: node1 → node2. nothing shows that a pod has the "
+                                       "address 10.244.2.10. Check that one does", False)]
     assert window.plan(["node1"]) == []
 
 

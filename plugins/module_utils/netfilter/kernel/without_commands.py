@@ -67,7 +67,7 @@ def _members(family: int, parts: Sequence[dict[int, bytes]]) -> Iterator[tuple[s
     for part in parts:
         for _kind, member in attributes(part.get(_MEMBERS, b"")):
             fields = dict(attributes(member))
-            _version, address = next(attributes(fields[_ADDRESS]))
+            [(_version, address)] = attributes(fields[_ADDRESS])
             text, length = socket.inet_ntop(family, address), _number(fields, _CIDR)
             if 0 < length < 8 * len(address):
                 text += f"/{length}"
