@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -13,6 +14,8 @@ from ..common.report.results import error_of
 from ..common.report.traffic import Traffic
 from .gate import Gate
 from .losses import ShownLosses, total_traffic
+
+_OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")
 
 
 class Outlook(NamedTuple):
@@ -49,6 +52,8 @@ class HostEvidence(NamedTuple):
     lacks_outlook: bool = False
     #: What a pinned plan has shown. Only these losses can be accepted.
     shown: ShownLosses | None = None
+    #: The new values of the options that select the addresses of node ports; empty if none is known to change.
+    node_port_options: str = ""
 
     @classmethod
     def of(cls, modules: Sequence[ModuleResult], outlook: Mapping[str, Any] | None,
@@ -60,7 +65,9 @@ class HostEvidence(NamedTuple):
         traffic = total_traffic(outlook.get("traffic"), [module.traffic for module in modules])
         has_failed = bool(outlook.get("failed"))
         entries = Outlook(*(outlook[name] for name in Outlook._fields)) if outlook and not has_failed else None
-        return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown)
+        node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
+                                     for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
+        return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options)
 
 
 def _gaps(modules: Sequence[ModuleResult], outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[str]:

@@ -17,9 +17,9 @@ from typing import NamedTuple
 from ...module_utils.text_enum import TextEnum
 from ...module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ..common.report.traffic import Change
+from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups
 from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
-from .gate import AcceptedNames, accept_option
 from .proposal.remarks import Remark, RemarkLevel, Remarks
 
 
@@ -74,6 +74,13 @@ class Harm(NamedTuple):
         """What a plan stores of a harm without connections."""
         return f"{self.subject}: {self.reason}"
 
+    def groups(self, evidence: HostEvidence) -> set[LostGroup]:
+        """Return what an exact name must cover to accept the harm on a host."""
+        if self.connections:
+            return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
+        # The reason names hosts and pods, which differ with each batch.
+        return {LostGroup(f"{self.subject} {self.risk.value} {self.remark.key.title if self.remark else ''}")}
+
 
 @dataclass(frozen=True)
 class Verdict:
@@ -86,6 +93,9 @@ class Verdict:
     #: The accepted entries that cover nothing on any host, each with the hosts that have it.
     unused: Mapping[str, list[str]] = field(default_factory=dict)
     has_failed_hosts: bool = False
+    #: The names that accept what is refused, and no other loss. An extra variable replaces the names that are
+    #: accepted now, so these cover the accepted losses, too.
+    exact_names: Sequence[str] = ()
 
     @property
     def risk(self) -> Risk:
@@ -103,10 +113,8 @@ class Verdict:
     @property
     def accept_option(self) -> str:
         """The arguments that accept what is refused and can be accepted; empty if there is no such harm."""
-        subjects = [harm.subject for harm in self.refused if harm.subject and harm.is_shown]
-        # An extra variable replaces the entries that are accepted now.
-        kept = [harm.subject for harm in self.harms if harm.ruling == Ruling.ACCEPTED]
-        return accept_option([*subjects, *kept]) if subjects else ""
+        can_be_accepted = any(harm.subject and harm.is_shown for harm in self.refused)
+        return accept_option(self.exact_names) if can_be_accepted else ""
 
     def harms_of(self, subjects: Iterable[str], hosts: Collection[str]) -> list[Harm]:
         """Return the harms of some subjects that concern some of the hosts."""
@@ -134,7 +142,8 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
     ruled, used = _ruled(harms, hosts)
-    return Verdict(ruled, floating_ips, moved, _unused_entries(hosts, used), bool(failed))
+    return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
+                   _exact_names(ruled, hosts))
 
 
 def _unused_entries(hosts: Mapping[str, HostEvidence], used: Collection[str]) -> dict[str, list[str]]:
@@ -191,27 +200,53 @@ def _of_remark(remark: Remark, hosts: tuple[str, ...]) -> Iterator[Harm]:
 
 
 def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[list[Harm], set[str]]:
-    """Return the harms with their rulings, each once for all hosts on which it is alike, and the entries in use."""
+    """Return each harm with its ruling, once for each of its hosts, and the accepted names that are in use."""
     names_of = cache(AcceptedNames)
     accepted = {host: names_of(tuple(evidence.gate.accepted)) for host, evidence in hosts.items()}
-    alike: dict[Harm, tuple[dict[str, None], dict[Change, None]]] = defaultdict(lambda: ({}, {}))
+    ruled = []
     used: set[str] = set()
     for harm in harms:
         for host in harm.hosts:
-            evidence = hosts[host]
-            entries = accepted[host].covering(harm.names) if evidence.gate.accepted else set()
-            used |= entries
+            evidence, is_covered = hosts[host], False
+            if harm.subject and evidence.gate.accepted:
+                bare = accepted[host].covering(harm.names)
+                exact = [accepted[host].covering_group(harm.subject, group, host) for group in harm.groups(evidence)]
+                used.update(bare, *exact)
+                is_covered = bool(bare) or all(exact)
             is_shown = _is_shown(harm, evidence)
             ruling = Ruling.REPORTED
-            if entries and is_shown:
+            if is_covered and is_shown:
                 ruling = Ruling.ACCEPTED
             elif any(effect in evidence.gate.refused for effect in harm.refused_by):
                 ruling = Ruling.REFUSED
-            its_hosts, connections = alike[harm._replace(hosts=(), connections=(), ruling=ruling, is_shown=is_shown)]
-            its_hosts[host] = None
-            connections.update(dict.fromkeys(harm.connections))
-    return [harm._replace(hosts=tuple(its_hosts), connections=tuple(connections))
-            for harm, (its_hosts, connections) in alike.items()], used
+            ruled.append(harm._replace(hosts=(host,), ruling=ruling, is_shown=is_shown))
+    return ruled, used
+
+
+def _joined(ruled: Iterable[Harm]) -> list[Harm]:
+    """Return each harm once for all hosts on which it is alike."""
+    alike: dict[Harm, tuple[dict[str, None], dict[Change, None]]] = defaultdict(lambda: ({}, {}))
+    for harm in ruled:
+        hosts, connections = alike[harm._replace(hosts=(), connections=())]
+        hosts.update(dict.fromkeys(harm.hosts))
+        connections.update(dict.fromkeys(harm.connections))
+    return [harm._replace(hosts=tuple(hosts), connections=tuple(connections))
+            for harm, (hosts, connections) in alike.items()]
+
+
+def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> list[str]:
+    groups: dict[str, set[LostGroup]] = defaultdict(set)
+    harmed: dict[str, set[str]] = defaultdict(set)
+    for harm in ruled:
+        if harm.subject and harm.is_shown and harm.ruling != Ruling.REPORTED:
+            groups[harm.subject] |= harm.groups(hosts[harm.hosts[0]])
+            harmed[harm.subject].update(harm.hosts)
+    names = []
+    for subject, its_groups in groups.items():
+        # A loss on all hosts that were read is also accepted on those of other batches.
+        is_anywhere = len(harmed[subject]) == len(hosts) or any(group.moves_with_pods for group in its_groups)
+        names.append(exact_name(subject, its_groups, () if is_anywhere else harmed[subject]))
+    return sorted(names)
 
 
 def _is_shown(harm: Harm, evidence: HostEvidence) -> bool:

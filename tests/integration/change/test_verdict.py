@@ -24,9 +24,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.accepted_names import AcceptedNames, accept_option
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.floating_ips import places_by_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import AcceptedNames, Gate, accept_option
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcome import plan_failure_message
@@ -173,7 +174,7 @@ def test_each_of_many_losses_has_its_name(nodes):
     assert len(names) == ABOVE_LISTED
     assert not nodes.fleet(plans, names).verdict.refused
     fleet = nodes.fleet(plans, [*names[:-1], "shop/typo"])
-    assert [harm.subject for harm in fleet.verdict.refused] == names[-1:]
+    assert [harm.subject for harm in fleet.verdict.refused] == [names[-1].partition("@")[0]]
     assert sorted(entry.label for entry in fleet.entries) == ["Loss", "Loss (accepted)"]
     assert [text.partition(",")[0] for text in fleet.warnings] == ["'shop/typo' is accepted"]
 

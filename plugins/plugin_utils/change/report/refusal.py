@@ -83,7 +83,7 @@ def unused_warnings(verdict: Verdict) -> dict[str, list[str]]:
 
 def verdict_data(verdict: Verdict) -> dict[str, Any]:
     """Return the key ``verdict`` of plan.json."""
-    return {"result": verdict.risk.value, "refused": bool(verdict.refused),
+    return {"result": verdict.risk.value, "refused": bool(verdict.refused), "accept": list(verdict.exact_names),
             "harms": [{"kind": harm.risk.value, "subject": harm.subject, "hosts": list(harm.hosts),
                        "ruling": harm.ruling.value, "text": first_of(harm_texts([harm]), "; ")}
                       for harm in verdict.harms]}
