@@ -50,6 +50,8 @@
           nodenet_compare_nodes:
             cluster: "{{ fleet_snapshot.path | default('') }}"
             judges_losses: "{{ fleet_snapshot.judges_losses }}"
+          vars:
+            nodenet_has_look: true
           # With run_once, Ansible skips the task once, and not for each host.
           run_once: "{{ not fleet_snapshot.compares_nodes }}"
           # The next task stops the run.
@@ -71,7 +73,6 @@
   vars:
     <<: *variables
     fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
-    fleet_prepares: "{{ node_prerequisites | default(true) | bool and node_state | default('present') == 'present' }}"
     fleet_run_id: "{{ fleet_snapshot.run_id }}"
     fleet_is_armed: "{{ fleet_written.armed | default('') == fleet_run_id }}"
     fleet_is_confirmed: "{{ fleet_confirmation.guard.run_id | default('') == fleet_run_id }}"
@@ -87,6 +88,8 @@
 
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply_node.yml
+      vars:
+        nodenet_has_look: true
 
     - name: Record the outcome, and stop if a node failed
       nodenet_outcome:

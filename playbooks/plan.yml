@@ -30,6 +30,8 @@
             cluster: "{{ fleet_snapshot.path | default('') }}"
             preview: "{{ fleet_snapshot.preview | default('') }}"
             results_dir: "{{ nodenet_results_dir }}"
+          vars:
+            nodenet_has_look: true
       rescue:
         - name: Save the error
           ansible.builtin.import_tasks: tasks/save_error.yml

@@ -23,6 +23,14 @@
     - name: Gather facts if a variable uses them
       ansible.builtin.import_tasks: tasks/gather_facts.yml
 
+    - name: Judge the removal on all nodes, if their variables refuse losses
+      become: true
+      ansible.builtin.import_role:
+        name: metal.nodenet.node
+        tasks_from: review_removal
+        rolespec_validate: false
+        public: false
+
 - name: Remove
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -11,18 +11,20 @@ from typing import Any
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node, refusal
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import PLAN_AGAIN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusal import (
     advice,
+    not_as_planned,
+    refusal,
     refusal_texts,
     unused_warnings,
     with_advice,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
@@ -35,7 +37,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result i
 #: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
 _COMPARED = HostNotes("compared")
 _RESULTS = "nodenet-compared-results"
-_NOT_AS_PLANNED = f"not as planned. No node was changed, so {PLAN_AGAIN}"
 _REFUSED = "the run would break connections, the table shows which. No node was changed"
 
 
@@ -50,9 +51,10 @@ class ActionModule(Step):
         """Return a task as skipped if its node is not as planned. The table shows the reason."""
         if judges_all:
             return self._judge_all(judges_losses)
+        forget_values(self.host)
         try:
             modules = NodeModules(self, self.variables, cluster)
-            plan, failure = check_node(self.host, modules, Window.of_host(self.host), judges_losses)
+            plan, failure = check_node(modules, Window.of_host(self.host), judges_losses)
             if judges_losses and not failure:
                 plan.record(_RESULTS, self.host, modules.gate)
         except INPUT_ERRORS as error:
@@ -79,16 +81,17 @@ class ActionModule(Step):
                 groups.setdefault((outcome, problem), []).append(host)
         if not groups:
             return {}
-        stopped = [host for hosts in groups.values() for host in hosts]
-        causes = first_of((f"{compact_hosts(hosts)}: {problem}" for (_outcome, problem), hosts in groups.items()), ". ")
-        reason = _REFUSED if losses.keys() == set(stopped) else f"{_NOT_AS_PLANNED}. {causes}"
+        stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
+        has_only_losses = losses.keys() == stopped.keys()
+        message = f"{compact_hosts(stopped)}: {_REFUSED}" if has_only_losses else not_as_planned(stopped)
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
-                "msg": with_advice(f"{compact_hosts(stopped)}: {reason}", fleet.verdict)}
+                "msg": with_advice(message, fleet.verdict)}
 
 
 def _refusals(fleet: Fleet) -> dict[str, str]:
     refusing = dict.fromkeys(host for harm in fleet.verdict.refused for host in harm.hosts)
-    return {host: refusal(first_of(refusal_texts(fleet.verdict, fleet.entries, host), ". ")) for host in refusing}
+    return {host: refusal(fleet.verdict, first_of(refusal_texts(fleet.verdict, fleet.entries, host), ". "))
+            for host in refusing}
 
 
 def _judge_losses(hosts: list[str]) -> Fleet:

@@ -10,11 +10,16 @@ from typing import Any
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import note_guard
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node, demands_of_check
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import (
+    check_node,
+    demands_of_check,
+    judge_alone,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules, failure_of, task_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import NEWER_PYTHON
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
@@ -26,19 +31,25 @@ class ActionModule(Step):
     ARGUMENTS = {"cluster": {"type": "str", "default": ""},
                  # The task before the prerequisites gets the results of all steps, and decides nothing.
                  "only_looks": {"type": "bool", "default": False}, "run_id": {"type": "str"}, "dir": {"type": "str"},
-                 "selects_objects": {"type": "bool", "default": False}}
+                 "selects_objects": {"type": "bool", "default": False},
+                 # Whether an earlier play has compared all nodes.
+                 "was_compared": {"type": "bool", "default": False}}
 
     def step(self, **arguments: Any) -> dict[str, Any]:
         """Return ``changes``, the modules that must write, the probes, and ``python`` if Ansible needs a newer one."""
-        modules = NodeModules(self, self.variables, arguments["cluster"])
         window = Window.of_host(self.host)
-        if arguments["only_looks"]:
-            return modules.look(demands_of_check(window))
-        return self._decide(modules, window, arguments)
+        if not arguments["only_looks"]:
+            modules = NodeModules(self, self.variables, arguments["cluster"], HostRecord.read(self.host))
+            return self._decide(modules, window, arguments)
+        # The batch writes the values with which all nodes were compared, unless it must read the endpoints again.
+        if window.has_current_endpoints or not arguments["was_compared"]:
+            forget_values(self.host)
+        return NodeModules(self, self.variables, arguments["cluster"]).look(demands_of_check(window))
 
     def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
-        record = HostRecord.read(self.host)
-        (results, _outlook), failure = check_node(self.host, modules, window, record=record)
+        plan, failure = check_node(modules, window)
+        failure = failure or judge_alone(modules, window, plan)
+        record, results = modules.record, plan.results
         changes = [name for name, result in results.items() if result.get("changed")]
         # The rules may be right only until the guard of another run expires. Arming finds that guard, too.
         may_be_guarded = window.has_guard and not changes

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import note_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host import preview_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import WindowSettings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
@@ -28,17 +29,18 @@ class ActionModule(Step):
 
     def step(self, cluster: str, results_dir: str, preview: str) -> dict[str, Any]:
         """Return a task as skipped if a module has failed. The report shows the error."""
+        forget_values(self.host)
         if preview:
             return shown_as_skipped(not preview_host(self, self.variables, preview, results_dir))
         settings = WindowSettings.of_host(self.host)
         current_endpoints = settings.value("nodenet_current_endpoints")
         modules = NodeModules(self, self.variables, cluster)
-        plan = NodePlan(dict(modules.run(Demands(only_checks=True, refuse=None, review=current_endpoints))))
+        plan = NodePlan(dict(modules.run(Demands(is_judged_later=True, review=current_endpoints))))
         has_failed = any(result.get("failed") for result in plan.results.values())
         if not has_failed:
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
-            plan = plan._replace(outlook=modules.outlook(plan.results, modules.refuses_losses))
+            plan = plan._replace(outlook=modules.outlook(plan.results, bool(modules.gate.refused)))
             note_pins(self.host, settings, {name: modules.options(name) for name in plan.results}, *plan)
             plan = plan._replace(results=modules.with_causes(*plan))
         plan.record(results_dir, self.host, modules.gate)

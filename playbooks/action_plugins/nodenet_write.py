@@ -10,6 +10,7 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import reconnect
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import (
     Demands,
     NodeModules,
@@ -31,7 +32,8 @@ class ActionModule(Step):
     def step(self, cluster: str, run_id: str) -> dict[str, Any]:
         """Return the diffs of all modules. ``armed`` is the run whose guard is armed, also after a failure."""
         settings = Window.of_host(self.host)
-        modules = NodeModules(self, self.variables, cluster)
+        modules = NodeModules(self, self.variables, cluster,
+                              HostRecord(self.host, approved=HostRecord.read(self.host).approved))
         armed, start = "", time.monotonic()
         if settings.has_guard:
             result = modules.guard({"state": "armed", "run_id": run_id, "timeout": settings.guard_timeout},
@@ -39,7 +41,7 @@ class ActionModule(Step):
             if result.get("failed"):
                 return failure_of("commit_guard", result)
             armed = run_id
-        demands = Demands(only_checks=False, guard=armed, refuse=settings.refuse)
+        demands = Demands(is_judged_later=False, guard=armed, is_pinned=bool(settings.plan_name))
         try:
             result = self._write(modules, demands)
         except AnsibleError as error:

@@ -6,6 +6,7 @@
       nodenet_decide:
         cluster: "{{ fleet_snapshot.path | default('') }}"
         only_looks: true
+        was_compared: "{{ fleet_snapshot.compares_nodes }}"
 
     - name: Install packages, load the kernel module and set sysctls
       ansible.builtin.import_role:
@@ -16,7 +17,6 @@
       vars:
         # write_and_probe.yml sets route_localnet after the rules are written.
         node_rules_follow: true
-      when: fleet_prepares
 
     - name: Determine the changes
       nodenet_decide:

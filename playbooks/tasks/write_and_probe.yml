@@ -13,7 +13,6 @@
     rolespec_validate: false
     public: false
   ignore_unreachable: true
-  when: fleet_prepares
 
 # nodenet_probe is the entry of nodenet_probes that is running.
 - name: Run the probes

@@ -7,16 +7,20 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
+from ..plugin_utils.change.clearance import stop_if_refused
 from ..plugin_utils.change.connection import failing_if_lost
 from ..plugin_utils.change.host_record import HostRecord
-from ..plugin_utils.change.host_steps import PERSISTENCE
+from ..plugin_utils.change.host_steps import PERSISTENCE, needs_persistence
+from ..plugin_utils.common.evaluated_once import HAS_LOOK
 from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node
 from ..plugin_utils.common.node.role_arguments import persist_arguments
 from ..plugin_utils.common.node.role_task import shown_result
 from ..plugin_utils.common.option_variables import replacing_options, rewrite_messages
 from ..plugin_utils.common.settings import Variables
+from ..plugin_utils.common.task_result import shown_as_skipped
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
@@ -32,7 +36,15 @@ class ActionModule(ActionBase):
     def _run_module(self, variables: dict[str, Any]) -> dict[str, Any]:
         super().run(None, variables)
         settings = Variables.of_task(self, variables)
-        arguments = persist_arguments(self._task.args, settings, of_node=bool(settings.get("nodenet_node_options")))
+        is_of_node = bool(settings.get("nodenet_node_options"))
+        try:
+            if is_of_node and not needs_persistence(settings):
+                return {"changed": False, **shown_as_skipped()}
+        except ValueError as error:
+            raise AnsibleActionFail(str(error)) from None
+        if HAS_LOOK in variables and not self._task.check_mode:
+            stop_if_refused(variables["inventory_hostname"])
+        arguments = persist_arguments(self._task.args, settings, is_of_node)
         record = HostRecord.read(variables["inventory_hostname"])
         result = record.take_checked(PERSISTENCE, arguments, bool(self._task.check_mode))
         if result is None:

@@ -13,7 +13,11 @@ from ansible.plugins.action import ActionBase
 
 from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ..plugin_utils.change.clearance import stop_if_refused
 from ..plugin_utils.change.host_record import HostRecord
+from ..plugin_utils.change.host_steps import needs_prerequisites
+from ..plugin_utils.common.evaluated_once import HAS_LOOK
+from ..plugin_utils.common.inner_action import module_defaults
 from ..plugin_utils.common.near_misses import refuse_near_misses
 from ..plugin_utils.common.node.packages import package_names
 from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node, with_interpreter
@@ -21,7 +25,7 @@ from ..plugin_utils.common.node.role_arguments import prepare_arguments
 from ..plugin_utils.common.node.role_task import shown_result
 from ..plugin_utils.common.node.time_limit import PACKAGE_ACTION, keeping_limit
 from ..plugin_utils.common.settings import Variables
-from ..plugin_utils.common.templating import evaluate
+from ..plugin_utils.common.task_result import shown_as_skipped
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.variable_values import check_defined, check_node_values
 
@@ -49,13 +53,18 @@ class ActionModule(ActionBase):
         variables = task_vars or {}
         super().run(None, variables)
         warn_about_unknown(variables)
+        settings, host = Variables.of_task(self, variables), variables["inventory_hostname"]
+        stage, is_check = self._task.args.get("stage"), bool(self._task.check_mode)
         try:
-            _check_variables(Variables.of_task(self, variables), self._task.args.get("stage"))
+            if stage in (BEFORE_RULES, AFTER_RULES) and "node_state" in variables and not needs_prerequisites(settings):
+                return {"changed": False, **shown_as_skipped()}
+            _check_variables(settings, stage)
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
-        settings, host = Variables.of_task(self, variables), variables["inventory_hostname"]
+        if HAS_LOOK in variables and not is_check:
+            stop_if_refused(host)
         arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
-        record, is_check = HostRecord.read(host), bool(self._task.check_mode)
+        record = HostRecord.read(host)
         result = record.take_checked(arguments["stage"], arguments, is_check)
         # Check mode has written no rules, and without auto the task before the rules has decided.
         if arguments["stage"] == AFTER_RULES and (is_check or arguments["route_localnet"] != "auto"):
@@ -66,6 +75,7 @@ class ActionModule(ActionBase):
             result = self._with_packages(result, arguments, variables)
         if not is_check and (result.get("changed") or result.get("failed")):
             record.forget_results()
+            record.save()
         result.pop(NEWER_PYTHON, None)
         return shown_result(result, host)
 
@@ -112,7 +122,7 @@ class ActionModule(ActionBase):
 
         dnf and zypper update theirs by themselves. With pacman, new lists need an upgrade of the whole system.
         """
-        defaults = self._package_defaults()
+        defaults = module_defaults(self._task, self._templar, PACKAGE_ACTION)
         if "update_cache" in defaults:
             return False
         manager = defaults.get("use", "auto")
@@ -133,17 +143,12 @@ class ActionModule(ActionBase):
             result["msg"] = f"{', '.join(names)} cannot be installed, also with apt-get update: {result.get('msg')}"
         return result
 
-    def _package_defaults(self) -> dict[str, Any]:
-        arguments: dict[str, Any] = {}
-        for defaults in self._task.module_defaults or ():
-            arguments.update(evaluate(self._templar, defaults.get(PACKAGE_ACTION, {})))
-        return arguments
-
     def _install(self, names: list[str], variables: dict[str, Any], **options: Any) -> dict[str, Any]:
         """Return the result of ``ansible.builtin.package``, which has its own time limit."""
         task, loaders = self._task.copy(), self._shared_loader_obj
         task.action = PACKAGE_ACTION
-        task.args = {**self._package_defaults(), **options, "name": names, "state": "present"}
+        task.args = {**module_defaults(self._task, self._templar, PACKAGE_ACTION), **options, "name": names,
+                     "state": "present"}
         with keeping_limit(self._connection):
             action = loaders.action_loader.get(task.action, task=task, connection=self._connection, loader=self._loader,
                                                play_context=self._play_context, templar=self._templar,

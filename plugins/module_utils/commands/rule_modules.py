@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 
@@ -28,3 +29,12 @@ def definition_of(name: str) -> Any:
     from ..felix.service_loops.entries import SERVICE_LOOP_ENTRIES
     from ..felix.service_loops.module import SERVICE_LOOP_BLOCK
     return with_single_entries(SERVICE_LOOP_BLOCK, SERVICE_LOOP_ENTRIES)
+
+
+def mode_after(result: Mapping[str, Any], state: str | None, mode: str | None) -> str:
+    """Return the option ``kube_proxy_mode`` for the modules that run after ``kube_nat_chains``.
+
+    ``result``: that of ``kube_nat_chains``. ``state`` and ``mode``: its options.
+    """
+    mode = (result.get("detected") or {}).get("mode", {}).get("value") or mode
+    return "nftables" if mode == "nftables" and state != "absent" else "iptables"

@@ -23,7 +23,7 @@ from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
 from ..state_dir import StateDir
 from .module_exit import LOST_VALUE, WARNINGS, outcome_of
-from .rule_modules import definition_of
+from .rule_modules import definition_of, mode_after
 from .run_module import module_result
 
 _Step = Mapping[str, Any]
@@ -93,9 +93,8 @@ class _StepsRun:
         # A step that was only tried can fail because an earlier one has not installed its commands yet.
         if not has_failed or self._is_check or may_write:
             self.results[step["name"]] = result
-        mode = result.get("detected", {}).get("mode", {}).get("value")
-        if mode and step["module"] == "kube_nat_chains" and step["options"].get("state") != "absent":
-            self.proxy_mode = "nftables" if mode == "nftables" else "iptables"
+        if step["module"] == "kube_nat_chains" and not has_failed:
+            self.proxy_mode = mode_after(result, step["options"].get("state"), step["options"].get("mode"))
         return not has_failed
 
     def _options(self, step: _Step) -> dict[str, Any]:

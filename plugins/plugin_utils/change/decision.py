@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Determines what the modules would change on one node, and whether apply may do that."""
+"""Determines what the modules would change on one node, and whether a role or apply may do that."""
 
 from __future__ import annotations
 
@@ -14,10 +14,9 @@ from ..common.report.results import OUTLOOK, Recorder
 from ..common.report.values import first_of
 from .evidence import HostEvidence
 from .gate import Gate
-from .host_record import HostRecord
 from .losses import ShownLosses, node_traffic
 from .modules import Demands, NodeModules, failure_of
-from .report.refusal import harm_texts, with_advice
+from .report.refusal import harm_texts, refusal, with_advice
 from .verdict import judge
 from .window import Window
 
@@ -32,56 +31,65 @@ class NodePlan(NamedTuple):
     #: The result of ``commands/outlook.py``, if it is needed.
     outlook: dict[str, Any] | None = None
 
+    @property
+    def changes_rules(self) -> bool:
+        """Whether a module changes rules or sets, and not only its last-applied configuration."""
+        return any(result.get("plan_sha256") for result in self.results.values())
+
     def record(self, folder: str, host: str, gate: Gate) -> None:
         """Write the results for a report about all hosts."""
         for name, result in self.results.items():
-            Recorder(folder, host, name).write({**result, **gate.as_fields()})
+            Recorder(folder, host, name).write({**result, **gate.as_fields(name)})
         if self.outlook:
             Recorder(folder, host, OUTLOOK).write(self.outlook)
 
     def evidence(self, gate: Gate, shown: ShownLosses | None = None) -> HostEvidence:
         """Return what a verdict needs of the results."""
         now = datetime.now(timezone.utc)
-        modules = [module_result(name, {**result, **gate.as_fields()}, now) for name, result in self.results.items()]
+        modules = [module_result(name, {**result, **gate.as_fields(name)}, now)
+                   for name, result in self.results.items()]
         return HostEvidence.of(modules, self.outlook, shown)
 
 
 def demands_of_check(window: Window) -> Demands:
-    """Return what apply requires of the modules when it determines their changes."""
-    return Demands(only_checks=True, refuse=window.refuse, review=window.compares_review)
+    """Return what is required of the modules when their changes are determined."""
+    return Demands(is_judged_later=True, review=window.separates_endpoints)
 
 
-def check_node(host: str, modules: NodeModules, window: Window, needs_outlook: bool = False,
-               record: HostRecord | None = None) -> tuple[NodePlan, dict[str, Any] | None]:
-    """Return what would change on a node, and the result of a failed task if the node must not change.
+def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False,
+               is_summarised: bool = False) -> tuple[NodePlan, dict[str, Any] | None]:
+    """Return what would change on a node, and the result of a failed task if a module fails or the plan differs.
 
-    ``needs_outlook``: the caller judges the losses of all nodes together, so those of this one are not refused here.
-    ``record``: see ``NodeModules.run``.
+    ``needs_outlook``: a verdict about all nodes needs the entries and routes of this one, even if it does not change.
+    ``is_summarised``: a summary needs the joint effect of its changes, even if nothing is refused.
     """
     plan = NodePlan({})
-    for name, result in modules.run(demands_of_check(window), record):
+    for name, result in modules.run(demands_of_check(window)):
         if result.get("failed"):
             return plan, failure_of(name, result)
         plan.results[name] = result
-    if problem := window.node_problem(host, plan.results, modules):
+    if problem := window.node_problem(modules.host, plan.results, modules):
         return plan, _refused(problem)
-    has_changes = any(result.get("plan_sha256") for result in plan.results.values())
-    judges_losses = has_changes and (window.compares_losses or modules.refuses_losses)
-    if needs_outlook or judges_losses:
-        plan = plan._replace(outlook=modules.outlook(plan.results, is_gate=judges_losses))
+    has_gate = window.compares_losses or bool(modules.gate.refused)
+    if needs_outlook or (plan.changes_rules and (has_gate or is_summarised)):
+        plan = plan._replace(outlook=modules.outlook(plan.results, is_gate=has_gate and plan.changes_rules))
+    if not (plan.changes_rules and window.compares_losses):
+        return plan, None
     if plan.outlook and plan.outlook.get("failed"):
         return plan, failure_of(OUTLOOK, plan.outlook)
-    problem = window.loss_problem(host, plan.results, node_traffic(*plan)) if judges_losses else ""
-    if judges_losses and not (problem or needs_outlook):
-        verdict = judge({host: plan.evidence(modules.gate, window.shown_losses(host))}, taken_over=TAKEN_OVER.all())
-        problem = with_advice(refusal(first_of(harm_texts(verdict.refused), "; ")), verdict)
-    return plan, _refused(problem)
+    return plan, _refused(window.loss_problem(modules.host, plan.results, node_traffic(*plan)))
+
+
+def judge_alone(modules: NodeModules, window: Window, plan: NodePlan) -> dict[str, Any] | None:
+    """Approve the changes of one node just before its batch is written, or return the result of a failed task."""
+    if plan.changes_rules and modules.gate.refused:
+        evidence = plan.evidence(modules.gate, window.shown_losses(modules.host))
+        verdict = judge({modules.host: evidence}, taken_over=TAKEN_OVER.all())
+        if verdict.refused:
+            return _refused(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
+    modules.record.approved = modules.record.judged
+    return None
 
 
 def _refused(problem: str) -> dict[str, Any] | None:
     return {"failed": True, "refused": True, "msg": problem} if problem else None
-
-
-def refusal(losses: str) -> str:
-    """Return the message for a node with these losses; an empty one if there are none."""
-    return losses and f"losses are refused: {losses}"

@@ -21,11 +21,10 @@ from .losses import ShownLosses
 from .modules import NodeModules
 from .objects import fixed_part, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, pinned_part, weaker_settings
-from .report.plan_file import is_planned_input, read_plan
+from .report.plan_file import PLAN_AGAIN, is_planned_input, read_plan
 from .review import unreviewed
 from .window_settings import WindowSettings
 
-PLAN_AGAIN = "run metal.nodenet.plan again and review the new plan"
 _Results = Mapping[str, Mapping[str, Any]]
 
 
@@ -38,7 +37,7 @@ class EnforcedPlan:
         self._review = self._plan.get("review") if current_endpoints else None
         if current_endpoints and not self._review:
             raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {name} was not. "
-                             "Run metal.nodenet.plan again with this variable, or apply without it")
+                             "Make a new plan with this variable, or apply without it")
 
     @property
     def has_snapshot(self) -> bool:

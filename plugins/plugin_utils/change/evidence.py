@@ -60,8 +60,8 @@ class HostEvidence(NamedTuple):
            shown: ShownLosses | None = None) -> HostEvidence:
         """Return the evidence in the results of the modules in check mode, and in that of the outlook."""
         outlook = outlook or {}
-        gate = Gate(list(dict.fromkeys(effect for module in modules for effect in module.refused_effects)),
-                    list(dict.fromkeys(entry for module in modules for entry in module.accepted)))
+        gate = Gate.of_modules({module.name: module.refused_effects for module in modules},
+                               list(dict.fromkeys(name for module in modules for name in module.accepted)))
         traffic = total_traffic(outlook.get("traffic"), [module.traffic for module in modules])
         has_failed = bool(outlook.get("failed"))
         entries = Outlook(*(outlook[name] for name in Outlook._fields)) if outlook and not has_failed else None

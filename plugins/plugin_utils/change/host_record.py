@@ -7,29 +7,32 @@ from __future__ import annotations
 
 import hashlib
 import json
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ansible.utils.display import Display
+
 from ...module_utils.text_enum import TextEnum
 from ..common.host_notes import HostNotes
 
+#: The step that finds out which modules have a last-applied configuration before the first write.
+STORED = "stored"
 _RECORDS = HostNotes("host-records")
+#: From this number of ``-v`` on, Ansible shows the arguments of a module.
+_SHOWS_ARGUMENTS = 3
 
 
 class ReviewStage(TextEnum):
     """Where a host is in the review of a role."""
 
-    #: No role has looked at the host, or its role has ended.
+    #: No role has looked at the host.
     NONE = "none"
     #: Its changes are not complete yet. In a real run, nothing has been written.
     OPEN = "open"
-    #: The next summary covers it.
-    READY = "ready"
-    #: A summary has accepted its changes, so its modules do not judge losses again.
-    APPROVED = "approved"
-    #: A summary has covered it, without accepting its changes.
-    REPORTED = "reported"
+    #: A summary has covered its changes, or the next one does.
+    JOINED = "joined"
 
 
 class StepResult(NamedTuple):
@@ -43,12 +46,21 @@ class StepResult(NamedTuple):
     is_check: bool
 
     def answers(self, options: Mapping[str, Any], is_check: bool) -> bool:
-        """Return whether a task with these options needs no execution. A check can use a real run without changes."""
+        """Return whether a task with these options needs no execution."""
         if self.digest != digest_of(options):
             return False
-        if not (self.result.get("changed") or self.result.get("failed")):
-            return is_check or not self.is_check
-        return is_check and self.is_check and self.sent.get("refuse") == options.get("refuse")
+        if self.result.get("changed") or self.result.get("failed"):
+            # Only a check has no work left, and its result depends on what it refuses.
+            return is_check and self.is_check and self.sent.get("refuse") == options.get("refuse")
+        # A real run without changes also answers a check. A check does not answer a real run, which records its input.
+        is_real_run = not self.is_check
+        return is_check or is_real_run
+
+    def for_task(self) -> dict[str, Any]:
+        """Return the result as that of a task, which shows its arguments with ``-vvv``."""
+        if Display().verbosity < _SHOWS_ARGUMENTS or not self.sent:
+            return self.result
+        return {"invocation": {"module_args": self.sent}, **self.result}
 
 
 def digest_of(options: Mapping[str, Any]) -> str:
@@ -71,11 +83,14 @@ class HostRecord:
     are_steps_known: bool = True
     #: By step. A write replaces all of them.
     results: dict[str, StepResult] = field(default_factory=dict)
-    #: The modules whose results go into the summary.
-    reviewed: list[str] = field(default_factory=list)
-    #: Why the host has failed, and why the run is refused.
+    #: The time after which the results are too old for a later task, in seconds since 1970.
+    expires: float = 0
+    #: The ``judged_digest`` of the options of each module that the next verdict covers.
+    judged: dict[str, str] = field(default_factory=dict)
+    #: The same after a verdict has let the host write.
+    approved: dict[str, str] = field(default_factory=dict)
+    #: Why the host has failed.
     error: str = ""
-    refusal: str = ""
 
     @classmethod
     def read(cls, host: str) -> HostRecord:
@@ -86,6 +101,8 @@ class HostRecord:
         record = cls(**json.loads(text))
         record.stage = ReviewStage(record.stage)
         record.results = {step: StepResult(*result) for step, result in record.results.items()}
+        if time.time() >= record.expires:
+            record.forget_results()
         return record
 
     @property
@@ -109,10 +126,8 @@ class HostRecord:
             return None
         self.save()
         has_work = not is_check and (known.result.get("changed") or known.result.get("failed"))
-        return known.result if known.answers(options, is_check=True) and not has_work else None
+        return known.for_task() if known.answers(options, is_check=True) and not has_work else None
 
     def forget_results(self) -> None:
-        """Note that the node has changed."""
-        if self.results:
-            self.results = {}
-            self.save()
+        """Drop the results because the node may have changed. That of ``STORED`` is about the time before."""
+        self.results = {step: known for step, known in self.results.items() if step == STORED}

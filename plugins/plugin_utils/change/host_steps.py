@@ -9,9 +9,11 @@ guess costs an execution and nothing else. ``module_utils/commands/steps.py`` is
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible import context
 from ansible.errors import AnsibleActionFail, AnsibleError
 
 from ...module_utils.agent.installed_agent import AGENT_OUTDATED
@@ -23,25 +25,44 @@ from ..common.node.role_arguments import persist_arguments, prepare_arguments
 from ..common.node.rule_request import RuleRequest, RuleRequests
 from ..common.role_defaults import HOST_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
-from .host_record import HostRecord, StepResult, digest_of
+from .host_record import STORED, HostRecord, StepResult, digest_of
 
 #: The steps besides the modules that change rules. Those of ``prepare_node`` have the names of its stages.
-STORED, PERSISTENCE, GUARD_STATUS = "stored", "persistence", "guard_status"
+PERSISTENCE, GUARD_STATUS = "persistence", "guard_status"
 _MODULES = {BEFORE_RULES: "prepare_node", AFTER_RULES: "prepare_node", STORED: "node_agent",
             PERSISTENCE: "persist_rules", GUARD_STATUS: "commit_guard"}
+#: The seconds for which later tasks use the results of an execution. Each host of the batch adds one more.
+_LIFETIME = 30
 
 
 def steps_of_node(variables: Variables, modules: Sequence[str], prepares: bool, persists: bool) -> list[str]:
-    """Return the steps of the role ``node`` in their order. Raises ``ValueError``."""
-    is_present, is_persistent = variables.read("node_state") == "present", variables.is_on("node_persistence")
+    """Return the steps of the role ``node`` in their order. Raises ``ValueError``.
+
+    ``prepares``, ``persists``: whether the caller has the tasks of the roles ``prerequisites`` and ``persistence``.
+    """
     steps = list(modules)
-    if modules and not is_persistent:
+    if modules and needs_stored(variables):
         steps.insert(0, STORED)
-    if prepares and is_present and variables.is_on("node_prerequisites"):
+    if prepares and needs_prerequisites(variables):
         steps = [BEFORE_RULES, *steps, AFTER_RULES]
-    if persists and (is_present or not is_persistent):
+    if persists and needs_persistence(variables):
         steps.append(PERSISTENCE)
     return steps
+
+
+def needs_stored(variables: Variables) -> bool:
+    """Return whether the modules of the role ``node`` must know which of them have a last-applied configuration."""
+    return not variables.is_on("node_persistence") or bool(variables.raw.get("fleet_removes"))
+
+
+def needs_prerequisites(variables: Variables) -> bool:
+    """Return whether the role ``node`` installs packages and sets sysctls."""
+    return variables.read("node_state") == "present" and variables.is_on("node_prerequisites")
+
+
+def needs_persistence(variables: Variables) -> bool:
+    """Return whether the role ``node`` installs or removes what restores the rules."""
+    return variables.read("node_state") == "present" or not variables.is_on("node_persistence")
 
 
 class HostSteps:
@@ -119,7 +140,7 @@ class HostSteps:
             return {}
         action = self._load(KUBE_PROXY, is_check)
         if writes_first:
-            self._forget_results()
+            self._record.forget_results()
         try:
             requests = self._requests(action, options)
             steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
@@ -131,6 +152,7 @@ class HostSteps:
         if outcome.get("failed"):
             return outcome
         self._outcomes.append(outcome)
+        self._renew_results()
         for step, result in outcome["step_results"].items():
             request = requests[step]
             if NEWER_PYTHON in outcome:
@@ -158,23 +180,24 @@ class HostSteps:
 
     def _alone(self, step: str, options: Options, is_check: bool) -> StepResult:
         if not is_check:
-            self._forget_results()
+            self._record.forget_results()
         action = self._load(_MODULES.get(step, step), is_check)
         result = action.run_module(options, self._variables.raw)
         self._record.results[step] = StepResult(digest_of(options.values), action.sent_arguments, result, is_check)
         return self._record.results[step]
 
-    def _forget_results(self) -> None:
-        """Drop what the steps have found before a write, except which modules had a configuration."""
-        self._record.results = {step: known for step, known in self._record.results.items() if step == STORED}
+    def _renew_results(self) -> None:
+        """Set how long later tasks use the results. With ``--step``, a person decides when the next task runs."""
+        hosts = len(self._variables.raw.get("ansible_play_batch") or ())
+        self._record.expires = 0 if context.CLIARGS.get("step") else time.time() + _LIFETIME + hosts
 
     def _load(self, module: str, is_check: bool) -> Any:
         action = load_action(self._action, KUBE_PROXY, module, {}, self._variables.templar)
         action._task.check_mode = is_check
         return action
 
-    def with_of_ansible(self, result: Mapping[str, Any]) -> dict[str, Any]:
-        """Return a result with what Ansible has added to the executions since the last call."""
+    def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a result with the warnings and facts that Ansible has added to the executions since the last call."""
         merged = dict(result)
         while self._outcomes:
             outcome = self._outcomes.pop()

@@ -1,49 +1,48 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs all modules of the role ``node`` on one host within one task, for the playbooks plan and apply."""
+"""Runs the modules of one host, for the playbooks plan and apply. ``role_steps.py`` adapts this to the roles."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
-from ansible.module_utils.common.validation import check_type_list
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ...module_utils.trace.compare.effects import LOSSES, Effect
+from ...module_utils.trace.compare.effects import Effect
 from ..common.inner_action import load_action
 from ..common.node.python import run_on_node
 from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
-from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
+from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, prefix_of, task_options
+from .clearance import clear_for_writing, judged_digest, leave_to_verdict
 from .floating_ips import places_by_objects
-from .gate import Gate, refuses_losses
-from .host_record import HostRecord
+from .gate import Gate
+from .host_record import STORED, HostRecord
 from .host_steps import GUARD_STATUS, HostSteps, steps_of_node
 from .losses import node_traffic
 from .review import with_options
 
-#: What the tasks of the role ``node`` set. So ``settings.py`` decides everything for them and for this file alike.
-_OF_ROLE_TASKS = {"nodenet_role_options": True, "nodenet_node_options": True}
 _FOR_ANSIBLE = ("warnings", "deprecations")
 
 
 class Demands(NamedTuple):
-    """What a playbook requires of the modules, whatever the variables of the roles say."""
+    """What a task requires of the modules, whatever the variables of the roles say."""
 
-    #: Run in check mode.
-    only_checks: bool
+    #: Whether the modules write nothing, and a verdict about their results decides what is refused.
+    is_judged_later: bool
     #: The run whose guard is armed.
     guard: str = ""
-    #: More effects to refuse. None refuses nothing at all, so that a plan can show every effect.
-    refuse: Sequence[str] | None = ()
+    #: Whether the run must write only what a plan has shown.
+    is_pinned: bool = False
     #: Separate the movement of endpoints from other changes.
     review: bool = False
 
@@ -51,62 +50,90 @@ class Demands(NamedTuple):
 class NodeModules:
     """The modules on the host of a task, with the options that the role ``node`` would give them."""
 
-    def __init__(self, action: Any, variables: Variables, cluster: str) -> None:
-        """``action``: the plugin of the task. ``cluster``: the snapshot; empty if the host has its own input."""
-        self._action = action
-        self._values = {**ROLE_DEFAULTS, **variables.raw, **_OF_ROLE_TASKS, "kube_nat_result": None,
-                        STORED_BEFORE: None}
+    def __init__(self, action: Any, variables: Variables, cluster: str = "", record: HostRecord | None = None) -> None:
+        """``action``: the plugin of the task. ``cluster``: the snapshot; empty if the host has its own input.
+
+        ``record``: what earlier tasks know about the host.
+        """
+        self.action, self.host = action, str(variables.raw["inventory_hostname"])
+        self.record = record or HostRecord(self.host)
+        #: The values of ``variables``. Each step adds the result that the options of later steps can use.
+        self._values = self._values_of(variables)
         if cluster and "node_cluster" not in variables.extra:
             self._values["node_cluster"] = cluster
-        self._variables = variables.of_values(self._values)
-        self._host = str(variables.raw["inventory_hostname"])
-        self._steps_of(HostRecord(self._host), Demands(only_checks=True))
+        self.variables = variables.of_values(self._values)
+        self._demands = Demands(is_judged_later=True)
+        self._steps = HostSteps(action, self.variables, self.record, self._demanded)
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
         #: The arguments that each module has got on the node.
         self.sent: dict[str, Mapping[str, Any]] = {}
 
+    def _values_of(self, variables: Variables) -> dict[str, Any]:
+        """Return the variables as the tasks of the role ``node`` have them, so ``settings.py`` decides alike."""
+        return {**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True, "nodenet_node_options": True,
+                "kube_nat_result": None, STORED_BEFORE: None}
+
+    def _arguments_of(self, module: str) -> dict[str, Any]:
+        """Return the arguments that the task of a module has besides its variables."""
+        return {}
+
     def names(self) -> list[str]:
         """Return the modules that are switched on. Raises ``ValueError``."""
-        return [name for name in MODULE_ORDER if is_switched_on(name, self._variables)]
+        return [name for name in MODULE_ORDER if is_switched_on(name, self.variables)]
 
-    @property
-    def refuses_losses(self) -> bool:
-        """Whether the host refuses losses of all modules together."""
-        return refuses_losses(self._variables)
-
-    @property
+    @cached_property
     def gate(self) -> Gate:
         """What the host demands of a verdict."""
-        return Gate.of(self._variables)
+        return Gate.of(self.variables)
 
     def look(self, demands: Demands) -> dict[str, Any]:
         """Check all steps of apply in one execution, for its later tasks. Return what Ansible has added."""
-        record = HostRecord(self._host)
         # The task of each step reports an invalid variable, or a node that cannot be reached.
         with suppress(AnsibleError, ValueError):
-            record.steps = [*steps_of_node(self._variables, self.names(), prepares=True, persists=True), GUARD_STATUS]
-            self._steps_of(record, demands).look(is_check=True)
-        record.save()
-        return self._steps.with_of_ansible({})
+            steps = steps_of_node(self.variables, self.names(), prepares=True, persists=True)
+            self.record.steps = [*steps, GUARD_STATUS]
+            self.look_at_steps(demands, is_check=True)
+        self.record.save()
+        return self.with_ansible_fields({})
 
-    def run(self, demands: Demands, record: HostRecord | None = None) -> Iterator[tuple[str, dict[str, Any]]]:
-        """Yield each module with its result. An error is a failed result, and a lost connection ends the list.
+    def look_at_steps(self, demands: Demands, is_check: bool) -> None:
+        """Put the results of the record's steps into it, and write nothing."""
+        self._demands = demands
+        self._steps.look(is_check)
 
-        ``record``: that of :meth:`look`, if the host has one.
-        """
-        names = self.names()
-        record = record or HostRecord(self._host, steps=steps_of_node(self._variables, names, False, False))
-        steps = self._steps_of(record, demands)
-        if names and not self._variables.is_on("node_persistence"):
-            self._values[STORED_BEFORE] = self._outcome_of(steps.stored)
+    def run(self, demands: Demands) -> Iterator[tuple[str, dict[str, Any]]]:
+        """Yield each module with its result. An error is a failed result, and a lost connection ends the list."""
+        names, self._demands = self.names(), demands
+        if not self.record.steps:
+            self.record.steps = steps_of_node(self.variables, names, prepares=False, persists=False)
+        if STORED in self.record.steps:
+            self._values[STORED_BEFORE] = self._outcome_of(self._steps.stored)
         for name in names:
-            result = self._outcome_of(self._run_module, name, demands)
-            if name == KUBE_PROXY:
-                self._values["kube_nat_result"] = result
+            result = self._values[f"{prefix_of(name)}_result"] = self._outcome_of(self._run_module, name)
             yield name, result
             if result.get("unreachable"):
                 return
+
+    def find_stored(self, demands: Demands) -> dict[str, Any]:
+        """Return the value of ``STORED_BEFORE``, for the task of one module. Raises ``AnsibleError``."""
+        self._demands = demands
+        stored = self._values[STORED_BEFORE] = self._steps.stored()
+        return stored
+
+    def run_for_task(self, module: str, options: Options, demands: Demands) -> dict[str, Any]:
+        """Return the result of a module that has a task of its own. Raises ``AnsibleError``."""
+        self._demands = demands
+        self._add_demands(module, options)
+        known = self._steps.result(module, options, bool(self.action._task.check_mode))
+        return self._steps.with_ansible_fields(known.for_task())
+
+    def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a result with the warnings and facts that Ansible has added to the executions."""
+        merged = self._steps.with_ansible_fields(result)
+        if self.facts:
+            merged["ansible_facts"] = {**self.facts, **merged.get("ansible_facts", {})}
+        return merged
 
     def guard_status(self) -> dict[str, Any]:
         """Return the result of ``commit_guard`` with ``state: gathered``, after ``run`` in check mode."""
@@ -127,7 +154,7 @@ class NodeModules:
                 for name in changing if compares_all or changing != [KUBE_PROXY]]
         outlook = self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
         if outlook.get("pods"):
-            outlook["pods"] = places_by_objects(outlook["pods"], self._host, self.sent.values())
+            outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
         return outlook
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],
@@ -153,7 +180,7 @@ class NodeModules:
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Return the result of a command of ``commands/plan_commands.py``."""
-        action = load_action(self._action, KUBE_PROXY, KUBE_PROXY, {}, self._variables.templar)
+        action = load_action(self.action, KUBE_PROXY, KUBE_PROXY, {}, self.variables.templar)
         action._task.check_mode = True
 
         def run() -> dict[str, Any]:
@@ -166,31 +193,39 @@ class NodeModules:
 
     def options(self, module: str) -> Options:
         """Return the options that the variables give a module."""
-        return task_options(module, {}, self._variables)
+        return task_options(module, self._arguments_of(module), self.variables)
 
     def guard(self, arguments: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
         """Return the result of ``commit_guard``. ``variables``: the variables that give more options, by option."""
-        action = load_action(self._action, "commit_guard", "commit_guard", arguments, self._variables.templar)
+        action = load_action(self.action, "commit_guard", "commit_guard", arguments, self.variables.templar)
         of_task = {"nodenet_role_options": False, "nodenet_task_options": {"state_dir": "node_state_dir", **variables}}
         return self._outcome_of(action.run, None, {**self._values, **of_task})
 
-    def _steps_of(self, record: HostRecord, demands: Demands) -> HostSteps:
-        self._steps = HostSteps(self._action, self._variables, record,
-                                lambda module, variables: self._demanded(module, demands, variables))
-        return self._steps
-
-    def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
-        options = self._demanded(module, demands, self._variables)
-        known = self._steps.result(module, options, demands.only_checks or bool(self._action._task.check_mode))
-        self.sent[module], result = known.sent, self._steps.with_of_ansible(known.result)
+    def _run_module(self, module: str) -> dict[str, Any]:
+        demands, options = self._demands, self._demanded(module, self.variables)
+        known = self._steps.result(module, options, demands.is_judged_later or bool(self.action._task.check_mode))
+        self.sent[module], result = known.sent, self._steps.with_ansible_fields(known.result)
+        self.record.judged[module] = judged_digest(options)
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
-    def _demanded(self, module: str, demands: Demands, variables: Variables) -> Options:
-        options = task_options(module, {}, variables)
-        add_demands(module, options, demands)
-        if self.refuses_losses:
-            accept_losses(options)
+    def _demanded(self, module: str, variables: Variables) -> Options:
+        options = task_options(module, self._arguments_of(module), variables)
+        self._add_demands(module, options)
         return options
+
+    def _add_demands(self, module: str, options: Options) -> None:
+        demands, (values, names) = self._demands, options
+        if demands.guard:
+            if values.get("guard"):
+                Display().warning(f"{names['guard']}: {values['guard']} is ignored, because this playbook arms its own "
+                                  "guard. To use yours, set nodenet_commit_confirm: false")
+            values["guard"] = demands.guard
+        if demands.review and module == KUBE_PROXY:
+            values["review"] = True
+        if demands.is_judged_later:
+            leave_to_verdict(module, options, self.gate)
+        else:
+            clear_for_writing(module, options, self.record, self.gate, demands.is_pinned)
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:
         try:
@@ -221,31 +256,6 @@ def _for_outlook(sent: Mapping[str, Any]) -> dict[str, Any]:
         # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
         arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]
     return arguments
-
-
-def accept_losses(options: Options) -> None:
-    """Leave the refusal of losses to the caller. A module alone knows neither the other modules nor the other nodes."""
-    if options.values.get("refuse"):
-        options.values["refuse"] = [name for name in check_type_list(options.values["refuse"]) if name != LOSSES]
-
-
-def add_demands(module: str, options: Options, demands: Demands) -> None:
-    """Change the options of a module as a playbook requires."""
-    values, names = options
-    if demands.guard:
-        if values.get("guard"):
-            Display().warning(f"{names['guard']}: {values['guard']} is ignored, because this playbook arms its own "
-                              "guard. To use yours, set nodenet_commit_confirm: false")
-        values["guard"] = demands.guard
-    if demands.review and module == KUBE_PROXY:
-        values["review"] = True
-    if demands.refuse is None:
-        values["refuse"] = []
-        return
-    if demands.refuse:
-        if not values.get("refuse"):
-            names["refuse"] = "nodenet_refuse"
-        values["refuse"] = [*check_type_list(values.get("refuse") or []), *demands.refuse]
 
 
 def task_result(results: Mapping[str, Mapping[str, Any]], facts: Mapping[str, Any]) -> dict[str, Any]:

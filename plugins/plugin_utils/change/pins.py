@@ -63,7 +63,7 @@ def weaker_settings(planned: Mapping[str, Any], settings: WindowSettings, hosts:
         pin = VARIABLES[name].pin if name in VARIABLES else None
         if name in settings.problems and old:
             yield f"{name} was planned as {json.dumps(old)}, and is now undefined"
-        elif name == STORAGE:
+        elif name == STORAGE and name in current:
             yield from _changed_storage(old, current[name])
         elif pin and name in current and protects_less(pin, old, current[name], hosts):
             if pin is Pin.MORE_ENTRIES:

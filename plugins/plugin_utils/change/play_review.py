@@ -7,29 +7,44 @@ from __future__ import annotations
 
 import atexit
 import fcntl
+import json
 import os
 import shutil
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible.utils.display import Display
 
 from ..common.report.output import show_report
 from ..common.report.results import results_folder
+from .clearance import note_refusal
 from .decision import NodePlan
 from .gate import Gate
+from .losses import ShownLosses
 from .report.fleet import Fleet, read_fleet
 from .report.formats import format_counts, format_entries
 from .report.outcome import plan_failure_message
-from .report.write import write_review
+from .report.refusal import not_as_planned, with_advice
+from .role_plan import save_review
 
 _OPEN, _PASSED = "nodenet-open-reviews", "nodenet-passed-reviews"
-_ERROR = "error.txt"
+#: Files in the directory of a host, beside the results of its modules.
+_ERROR, _SHOWN = "error.txt", "shown.txt"
 #: Ansible's exit code if a task has failed.
 _FAILED = 2
+
+
+class ReviewedPlay(NamedTuple):
+    """What a review must know of its play, also after that has ended."""
+
+    role: str
+    hosts: list[str]
+    #: Where the review is saved; empty if it is not.
+    report_folder: str
+    #: Whether a host is pinned to a plan.
+    is_pinned: bool
 
 
 class PlayReview:
@@ -40,21 +55,25 @@ class PlayReview:
         self._folder = results_folder(_OPEN) / name
         #: It exists if a change of some host needs the entries and routes of all hosts.
         self.marker = results_folder(f"nodenet-compares-{name}")
-        self._report_note = results_folder(f"nodenet-report-{name}")
+        self._play_note = results_folder(f"nodenet-play-{name}")
 
     @property
-    def report(self) -> Path | None:
-        """Where the summary is saved; see :func:`show_summary`."""
-        return Path(self._report_note.read_text(encoding="utf-8")) if self._report_note.exists() else None
+    def play(self) -> ReviewedPlay:
+        """What the hosts that are ready have said about their play."""
+        return ReviewedPlay(*json.loads(self._play_note.read_bytes()))
 
-    def save_in(self, folder: str, role: str) -> None:
-        """Have the summary saved. Needs the lock."""
-        report = Path(folder).expanduser().resolve() / ("review" if role == "node" else f"review-{role}")
-        self._report_note.write_text(str(report), encoding="utf-8")
+    def describe(self, role: str, hosts: list[str], report_folder: str, is_pinned: bool) -> None:
+        """Note what one host knows about the play; see ``ReviewedPlay``. Needs the lock."""
+        if self._play_note.exists():
+            known = self.play
+            report_folder, is_pinned = report_folder or known.report_folder, is_pinned or known.is_pinned
+        self._play_note.write_text(json.dumps(ReviewedPlay(role, hosts, report_folder, is_pinned)), encoding="utf-8")
 
-    def add(self, host: str, plan: NodePlan, gate: Gate) -> None:
-        """Add the changes of a host. Needs the lock."""
+    def add(self, host: str, plan: NodePlan, gate: Gate, shown: ShownLosses | None) -> None:
+        """Add the changes of a host. ``shown``: its losses in the plan to which it is pinned. Needs the lock."""
         plan.record(str(self._folder), host, gate)
+        if shown:
+            (self._folder / host / _SHOWN).write_text(json.dumps(shown, default=sorted), encoding="utf-8")
 
     def add_error(self, host: str, error: str) -> None:
         """Add a host whose changes are unknown. Needs the lock."""
@@ -72,31 +91,54 @@ class PlayReview:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
 
-    def add_from_passed(self, role: str, hosts: Iterable[str]) -> None:
+    def add_from_passed(self, hosts: Iterable[str]) -> None:
         """Add those hosts that are not ready with the changes that an earlier review of all hosts has found."""
+        passed = results_folder(_PASSED) / self.play.role
         for host in hosts:
-            if not self.has(host) and (results_folder(_PASSED) / role / host).exists():
-                shutil.copytree(results_folder(_PASSED) / role / host, self._folder / host)
+            if not self.has(host) and (passed / host).exists():
+                shutil.copytree(passed / host, self._folder / host)
 
     def read(self, hosts: Iterable[str]) -> Fleet:
         """Return the changes of those hosts that are ready."""
         ready = [host for host in hosts if self.has(host)]
-        errors = {host: (self._folder / host / _ERROR).read_text(encoding="utf-8") for host in ready
-                  if (self._folder / host / _ERROR).exists()}
-        return read_fleet(self._folder, ready, errors)
+        shown = {}
+        for host, text in self._texts(ready, _SHOWN).items():
+            keys, *flags = json.loads(text)
+            shown[host] = ShownLosses(frozenset(keys), *flags)
+        return read_fleet(self._folder, ready, self._texts(ready, _ERROR), shown)
+
+    def _texts(self, hosts: Iterable[str], name: str) -> dict[str, str]:
+        return {host: (self._folder / host / name).read_text(encoding="utf-8") for host in hosts
+                if (self._folder / host / name).exists()}
 
     def hosts(self) -> list[str]:
         """Return the hosts that are ready."""
         return sorted(os.listdir(self._folder))
 
-    def close(self, passed_role: str = "") -> None:
-        """Forget all hosts. With ``passed_role``, keep them for the real runs of that role in later plays."""
+    def refusal_of(self, fleet: Fleet) -> str:
+        """Return why all hosts must stop; an empty text if they need not. One host's change can depend on another's."""
+        if fleet.failed and self.play.is_pinned:
+            return with_advice(not_as_planned(fleet.failed), fleet.verdict)
+        return plan_failure_message(fleet, ()) if fleet.verdict.refused else ""
+
+    def show(self, fleet: Fleet) -> None:
+        """Print the summary of a plan, and save it."""
+        entries, play, last = format_entries(fleet), self.play, []
+        try:
+            last = save_review(fleet, play.report_folder, play.role) if play.report_folder else []
+        except OSError as error:
+            Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
+        show_report([*(line for line, _is_red in entries), "", *format_counts(fleet), *last],
+                    red={line for line, is_red in entries if is_red})
+
+    def close(self, has_passed: bool = False) -> None:
+        """Forget all hosts. With ``has_passed``, keep them for the real runs of the role in later plays."""
+        passed = results_folder(_PASSED) / self.play.role
         self.marker.unlink(missing_ok=True)
-        self._report_note.unlink(missing_ok=True)
-        if not passed_role:
+        self._play_note.unlink()
+        if not has_passed:
             shutil.rmtree(self._folder)
             return
-        passed = results_folder(_PASSED) / passed_role
         shutil.rmtree(passed, ignore_errors=True)
         passed.parent.mkdir(mode=0o700, exist_ok=True)
         self._folder.rename(passed)
@@ -107,22 +149,6 @@ def has_passed_review(role: str, host: str) -> bool:
     return (results_folder(_PASSED) / role / host).exists()
 
 
-def refusal_of(fleet: Fleet) -> str:
-    """Return why all hosts must stop; an empty text if they need not. The change of one can depend on another's."""
-    return plan_failure_message(fleet, ()) if fleet.verdict.refused else ""
-
-
-def show_summary(fleet: Fleet, report: Path | None = None) -> None:
-    """Print the summary of a plan. ``report``: where to save it, without the suffixes of the files."""
-    entries, last = format_entries(fleet), []
-    try:
-        last = write_review(fleet, report.parent, report.name) if report else []
-    except OSError as error:
-        Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
-    show_report([*(line for line, _is_red in entries), "", *format_counts(fleet), *last],
-                red={line for line, is_red in entries if is_red})
-
-
 def statistics_of(fleet: Fleet) -> Mapping[str, Any]:
     """Return the result of the module ``set_stats``. Ansible adds up the numbers of all summaries."""
     counts = {"changes": len(fleet.entries), "losses": sum(entry.is_loss for entry in fleet.entries),
@@ -131,23 +157,40 @@ def statistics_of(fleet: Fleet) -> Mapping[str, Any]:
                               "per_host": False, "aggregate": True}}
 
 
+def finish_earlier_reviews(play: str = "") -> list[str]:
+    """Summarise the reviews whose last hosts never reached the role, and return their refusals.
+
+    No task of their play can do that: ``meta: end_host``, a condition or a failure can keep all remaining hosts from
+    the role. ``play``: the id of the running play, whose reviews stay open.
+    """
+    folder, refusals = results_folder(_OPEN), []
+    for name in sorted(os.listdir(folder)) if folder.exists() else ():
+        if play and name.startswith(play):
+            continue
+        review = PlayReview(name)
+        with review.locked():
+            # The task of another host may have been faster.
+            if not (folder / name).exists():
+                continue
+            fleet = review.read(review.hosts())
+            review.show(fleet)
+            if refusal := review.refusal_of(fleet):
+                note_refusal(review.play.hosts, refusal)
+                refusals.append(refusal)
+            review.close()
+    return refusals
+
+
 @atexit.register
 def finish_open_reviews() -> None:
-    """Summarise the reviews whose last batch never reached the role, and fail the run if one is refused.
+    """Summarise the reviews that are still open at the end of the run, and fail the run if one is refused.
 
-    No task can do that: ``meta: end_host``, a condition or a failure can keep all remaining hosts from the role.
     Ansible imports this file in its main process, and the processes of tasks run no functions at their exit.
     """
-    folder, is_refused = results_folder(_OPEN), False
-    for name in sorted(os.listdir(folder)) if folder.exists() else ():
-        review = PlayReview(name)
-        fleet = review.read(review.hosts())
-        show_summary(fleet, review.report)
-        review.close()
-        if refusal := refusal_of(fleet):
-            Display().error(refusal)
-            is_refused = True
-    if is_refused:
+    refusals = finish_earlier_reviews()
+    for refusal in refusals:
+        Display().error(refusal)
+    if refusals:
         # Python ignores SystemExit here. Ansible's own functions remove its temporary directory.
         atexit.unregister(finish_open_reviews)
         atexit._run_exitfuncs()

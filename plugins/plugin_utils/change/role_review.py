@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The tasks with which a role looks at a node before its steps, and has the changes of all hosts judged together.
 
-In check mode, one summary ends the role for the whole play. A real run has one before its first write, if a host that
-refuses losses changes. It covers the hosts of the batch, and those of an earlier review of all hosts.
+In check mode, one summary ends the role for the whole play. A real run has one before its first write, if it is pinned
+to a plan, or if a host with a gate changes. It covers the hosts of the batch, and those of an earlier play that has
+reviewed all hosts with ``tasks_from: review``.
 """
 
 from __future__ import annotations
@@ -15,21 +16,19 @@ from typing import Any
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
-from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.commands.module_exit import LOST_VALUE
+from ..common.evaluated_once import forget_values
 from ..common.near_misses import refuse_near_misses
 from ..common.report.results import error_of
-from ..common.resolver import resolve
-from ..common.settings import STORED_BEFORE, Variables, prefix_of
+from ..common.settings import Variables
+from ..common.step import INPUT_ERRORS
 from ..common.task_result import shown_as_skipped
-from ..common.variable_values import warn_about_unused_entries
-from .decision import NodePlan
-from .gate import Gate
+from ..common.variable_values import check_gate_values, warn_about_unused_entries, warn_about_window_variables
+from .clearance import forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
+from .decision import NodePlan, check_node
 from .host_record import HostRecord, ReviewStage
-from .host_steps import STORED
-from .modules import NodeModules
-from .play_review import PlayReview, has_passed_review, refusal_of, show_summary, statistics_of
-from .report.fleet import Fleet
+from .play_review import PlayReview, finish_earlier_reviews, has_passed_review, statistics_of
+from .role_plan import note_for_plan, pin_problem, remove_review
 from .role_steps import RoleSteps
 
 #: The strategies that finish a task on all hosts of a batch before they start the next.
@@ -58,34 +57,58 @@ class HostReview:
 
     def look(self) -> dict[str, Any]:
         """Get the results of all steps in one execution. The result tells the tasks when to judge the changes."""
-        record = HostRecord(self._host, reviews=self._record.reviews)
+        record = self._record = HostRecord(self._host, reviews=self._record.reviews)
         record.save()
-        # The first kind of play writes its own report. Results are stored under the name of the host.
-        if self._variables.is_on("nodenet_results_only") or Path(self._host).name != self._host or self._host == "..":
+        forget_values(self._host)
+        forget_handled_refusal(self._host)
+        # With nodenet_results_only, the play makes its own report from the results of the modules.
+        has_own_report = self._variables.is_on("nodenet_results_only")
+        # A review stores results in a directory with the name of the host.
+        if has_own_report or Path(self._host).name != self._host or self._host == "..":
             return shown_as_skipped()
         role = RoleSteps(self._action, self._variables, record)
+        if role.is_removal and not role.gate.refused:
+            return shown_as_skipped()
         record.begin_review(f"{self._play._uuid}-{role.name}")
         try:
             record.steps = role.expected_steps()
         except (AnsibleError, ValueError):
             record.are_steps_known = False
         try:
-            role.steps.look(self._is_check)
+            return self._look(role)
+        except (AnsibleError, *INPUT_ERRORS) as error:
+            record.error = str(getattr(error, "message", error))
+            raise
         finally:
             record.save()
+
+    def _look(self, role: RoleSteps) -> dict[str, Any]:
+        record = self._record
+        has_modules = bool(role.names()) or not record.are_steps_known
+        if has_modules:
+            if role.report_folder:
+                remove_review(role.report_folder, role.name)
+            check_gate_values(role.variables)
+        if record.steps and not self._is_check:
+            finish_earlier_reviews(str(self._play._uuid))
+            stop_if_refused(self._host)
+        role.look_at_steps(role.demands(is_look=True), self._is_check)
+        changing = [name for name in role.names()
+                    if name not in record.results or record.results[name].result.get("changed")]
+        if has_modules and not role.is_removal:
+            warn_about_window_variables(role.variables, has_changes=bool(changing))
         if self._is_check:
-            return role.steps.with_of_ansible({"is_check": True})
+            return role.with_ansible_fields({"is_check": True})
         for step, known in record.results.items():
             if known.result.get(LOST_VALUE):
                 return {"failed": True, "msg": f"{step}: {error_of(known.result)}"}
         marker = PlayReview(record.review).marker
-        judges = role.refuses_losses and any(step in MODULE_ORDER and step not in record.results
-                                             for step in record.steps)
+        judges = (bool(changing) and bool(role.gate.refused)) or (has_modules and role.is_pinned)
         if judges:
             marker.touch()
             if reason := self._reason_for_parts():
                 warn_about_partial_review(role.name, self._host, reason)
-        return role.steps.with_of_ansible({"judges": judges, "marker": str(marker)})
+        return role.with_ansible_fields({"judges": judges, "marker": str(marker)})
 
     def join_modules(self) -> dict[str, Any]:
         """Add the changes of all modules, their joint effect, and the entries of the node to the review."""
@@ -93,68 +116,51 @@ class HostReview:
         if record.stage != ReviewStage.OPEN:
             return shown_as_skipped()
         role, review = RoleSteps(self._action, self._variables, record), PlayReview(record.review)
-        plan, gate = None, Gate.of(role.variables)
-        folder = resolve(role.variables, "nodenet_dir") if self._is_check else ""
+        plan = None
         try:
-            if not record.reviewed and not record.error:
-                self._check_modules(role)
-            if record.reviewed and not record.error:
-                plan = self._plan(review, role.refuses_losses)
-        except AnsibleError as error:
-            record.error = error.message
+            if not record.error:
+                plan = self._plan(role, review)
+        except (AnsibleError, *INPUT_ERRORS) as error:
+            record.error = str(getattr(error, "message", error))
             raise
         finally:
-            record.stage = ReviewStage.READY
+            record.stage = ReviewStage.JOINED
             if self._is_check:
                 record.results = {}
             with review.locked():
                 record.save()
-                if folder:
-                    review.save_in(folder, role.name)
+                review.describe(role.name, self._hosts("ansible_play_hosts_all"), role.report_folder, role.is_pinned)
                 if plan:
-                    review.add(self._host, plan, gate)
+                    review.add(self._host, plan, role.gate, role.window.shown_losses(self._host))
                 elif record.error:
                     review.add_error(self._host, record.error)
-        return role.steps.with_of_ansible({} if record.reviewed else shown_as_skipped())
+        return role.with_ansible_fields({} if role.names() else shown_as_skipped())
 
-    def _check_modules(self, role: RoleSteps) -> None:
-        """Get the result of each module in check mode, before or instead of its task. Raises ``AnsibleError``."""
-        record, values = self._record, role.values
-        if self._is_check:
-            self._check_variables(role)
-        for step in record.steps:
-            if step == STORED:
-                values[STORED_BEFORE] = role.steps.stored()
-            elif step in MODULE_ORDER:
-                result = role.steps.result(step, role.options(step, role.variables), is_check=True).result
-                if result.get("failed"):
-                    raise AnsibleActionFail(f"{step}: {error_of(result)}")
-                record.reviewed.append(step)
-                values[f"{prefix_of(step)}_result"] = result
-
-    def _check_variables(self, role: RoleSteps) -> None:
-        """Make the checks of the modules' tasks, which the entry point ``review`` lacks. Raises ``AnsibleError``."""
+    def _plan(self, role: RoleSteps, review: PlayReview) -> NodePlan | None:
+        """Return the changes of the host; None if it has no module, or if it is not as its plan says."""
         record = self._record
-        try:
-            if not record.are_steps_known:
-                record.steps = role.expected_steps()
-            if any(step in MODULE_ORDER for step in record.steps):
-                refuse_near_misses(role.variables)
-                if role.name == "node":
-                    warn_about_unused_entries(role.variables)
-        except ValueError as error:
-            raise AnsibleActionFail(str(error)) from None
-
-    def _plan(self, review: PlayReview, is_gate: bool) -> NodePlan:
-        known = {module: self._record.results[module] for module in self._record.reviewed}
-        results, outlook = {module: step.result for module, step in known.items()}, None
+        if not record.are_steps_known and not role.names():
+            record.steps = role.expected_steps()
+        if not role.names():
+            return None
+        # The entry point ``review`` lacks the tasks of the modules, which make these checks.
+        refuse_near_misses(role.variables)
+        if role.name == "node":
+            warn_about_unused_entries(role.variables)
+        record.error = pin_problem(role) if role.is_pinned else ""
+        if record.error:
+            return None
         # The entries and routes of an unchanged host matter for the changes of others, which may not be known yet.
-        if review.marker.exists() or self._reason_for_parts() or any(step.get("changed") for step in results.values()):
-            modules = NodeModules(self._action, self._variables, "")
-            modules.sent.update({module: step.sent for module, step in known.items()})
-            outlook = modules.outlook(results, is_gate)
-            results = modules.with_causes(results, outlook)
-        return NodePlan(results, outlook)
+        plan, failure = check_node(role, role.window, review.marker.exists() or bool(self._reason_for_parts()),
+                                   is_summarised=True)
+        if failure and not failure.get("refused"):
+            raise AnsibleActionFail(error_of(failure))
+        if failure:
+            record.error = error_of(failure)
+            return None
+        if role.report_folder:
+            note_for_plan(role, plan)
+        return plan._replace(results=role.with_causes(*plan))
 
     def summarise(self) -> dict[str, Any]:
         """Judge the changes, unless the task of another host has done that. Return ``refusal``, and the statistics."""
@@ -162,24 +168,28 @@ class HostReview:
         with review.locked():
             if self._record.review and review.has(self._host) and (not self._is_check or self._is_complete(review)):
                 statistics = dict(self._judge(review))
-        return {"refusal": HostRecord.read(self._host).refusal, **statistics}
+        return {"refusal": take_refusal(self._host), **statistics}
 
     def _judge(self, review: PlayReview) -> Any:
         hosts, remaining = self._hosts("ansible_play_hosts_all"), self._hosts("ansible_play_hosts")
         records = self._covered_records(review, hosts, remaining)
-        role = RoleSteps(self._action, self._variables, self._record).name
         fleet = own = review.read(hosts)
         if not self._is_check:
-            review.add_from_passed(role, remaining)
+            review.add_from_passed(remaining)
             fleet = review.read(hosts) if len(review.hosts()) > len(records) else own
-        refusal = refusal_of(fleet)
-        # The first play has shown the changes of all hosts.
+        refusal = review.refusal_of(fleet)
+        # An earlier play has shown the changes of all hosts.
         is_shown = fleet is own or bool(refusal)
         if is_shown:
-            show_summary(fleet, review.report)
-        for record in records:
-            self._note_verdict(record, fleet, refusal)
-        review.close(role if self._is_check and not refusal else "")
+            review.show(fleet)
+        if refusal:
+            note_refusal(hosts, refusal)
+        elif not self._is_check:
+            for record in records:
+                if record.host not in fleet.failed:
+                    record.approved = record.judged
+                    record.save()
+        review.close(has_passed=self._is_check and not refusal)
         return statistics_of(fleet) if is_shown else {}
 
     def _covered_records(self, review: PlayReview, hosts: list[str], remaining: list[str]) -> list[HostRecord]:
@@ -190,13 +200,6 @@ class HostReview:
             if record.stage == ReviewStage.OPEN and record.host not in remaining:
                 review.add_error(record.host, record.error or _LEFT)
         return [record for record in records if review.has(record.host)]
-
-    def _note_verdict(self, record: HostRecord, fleet: Fleet, refusal: str) -> None:
-        # If the play ignores an error or a refusal, each module must refuse its own losses.
-        is_approved = not (self._is_check or refusal or record.host in fleet.failed)
-        record.stage = ReviewStage.APPROVED if is_approved else ReviewStage.REPORTED
-        record.refusal = refusal
-        record.save()
 
     def _reason_for_parts(self) -> str:
         """Return why other hosts may reach the role only after this one has left it; an empty text if none can."""

@@ -5,42 +5,70 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ansible.module_utils.common.validation import check_type_list
-
 from ...module_utils.agent.last_applied import MODULE_ORDER
-from ...module_utils.trace.compare.effects import LOSSES
+from ..common.inner_action import module_defaults
+from ..common.resolver import resolve
 from ..common.role_defaults import ROLE_DEFAULTS
-from ..common.selection.tags import TagOptions
-from ..common.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
-from ..common.templating import evaluate
-from .gate import refuses_losses
+from ..common.settings import CALICO_MODULES, KUBE_PROXY, Variables, is_switched_on
+from ..common.variable_values import is_set_for_role
 from .host_record import HostRecord, ReviewStage
-from .host_steps import HostSteps, steps_of_node
-from .modules import accept_losses
+from .host_steps import steps_of_node
+from .modules import Demands, NodeModules
+from .window import Window
+from .window_settings import role_settings
 
 _GROUP = "group/metal.nodenet.nodenet"
 
 
-class RoleSteps:
+class RoleSteps(NodeModules):
     """The steps of the role to which a task belongs, on the host of that task."""
 
     def __init__(self, action: Any, variables: Variables, record: HostRecord) -> None:
         """``action``: the plugin of the task."""
-        self._task, self._record = action._task, record
+        self._task = action._task
         self.name = "node" if variables.get("nodenet_node_options") else Path(variables.get("role_path")).name
-        #: The values of ``variables``. A task adds the results that the options of later steps can use.
-        self.values = {**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True,
-                       "nodenet_node_options": self.name == "node"}
-        self.variables = variables.of_values(self.values)
-        self.steps = HostSteps(action, self.variables, record, self.options)
+        self.is_removal = bool(variables.raw.get("fleet_removes"))
+        super().__init__(action, variables, record=record)
 
-    @property
-    def refuses_losses(self) -> bool:
-        """Whether the host refuses losses of all modules together."""
-        return refuses_losses(self.variables)
+    def _values_of(self, variables: Variables) -> dict[str, Any]:
+        # The tasks of a role register their results themselves.
+        return {**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True,
+                "nodenet_node_options": self.name == "node"}
+
+    def _arguments_of(self, module: str) -> dict[str, Any]:
+        return module_defaults(self._task, self.variables.templar, _GROUP, f"metal.nodenet.{module}")
+
+    @cached_property
+    def is_pinned(self) -> bool:
+        """Whether the run must write only what a plan has shown. The inventory names a plan only for apply."""
+        return (not self.is_removal and is_set_for_role(self.variables, "nodenet_plan")
+                and bool(resolve(self.variables, "nodenet_plan")))
+
+    @cached_property
+    def report_folder(self) -> str:
+        """Where a check saves its review; empty if it saves none. A pinned run must not replace its own plan."""
+        if not self._task.check_mode or self.is_removal or self.is_pinned:
+            return ""
+        return str(resolve(self.variables, "nodenet_dir"))
+
+    @cached_property
+    def window(self) -> Window:
+        """What the plan that the role saves or enforces demands of the host. Raises ``ValueError``."""
+        return Window(role_settings(self.variables, self.name, self.is_pinned, bool(self.report_folder)))
+
+    def demands(self, is_look: bool = False) -> Demands:
+        """Return what the running task requires of the modules. A check leaves refusals to its summary."""
+        is_reviewed = bool(self._task.check_mode) and self.record.stage == ReviewStage.OPEN
+        return Demands(is_judged_later=is_look or is_reviewed, is_pinned=self.is_pinned,
+                       review=is_reviewed and self.window.separates_endpoints)
+
+    def names(self) -> list[str]:
+        """Return the modules that the look has expected."""
+        return [step for step in self.record.steps if step in MODULE_ORDER]
 
     def expected_steps(self) -> list[str]:
         """Return the steps that variables and tags select. Raises ``AnsibleError`` and ``ValueError``."""
@@ -53,38 +81,9 @@ class RoleSteps:
         return steps_of_node(self.variables, modules, prepares=is_whole and self._has_tag("prerequisites"),
                              persists=is_whole and self._has_tag("persistence"))
 
-    def options(self, module: str, variables: Variables) -> Options:
-        """Return the options that the task of a module will have."""
-        return self.adjusted(module, task_options(module, self._module_defaults(module), variables))
-
-    def adjusted(self, module: str, options: Options) -> Options:
-        """Return the options of a module, which refuses losses itself unless a summary decides that."""
-        record = self._record
-        is_foreseen = not self._task.action.endswith(module)
-        if record.stage == ReviewStage.OPEN:
-            is_judged = is_foreseen or bool(self._task.check_mode)
-        else:
-            is_judged = record.stage == ReviewStage.APPROVED and module in record.reviewed
-        if is_judged and self.refuses_losses:
-            accept_losses(options)
-        elif not (self._task.check_mode or self.variables.raw.get("fleet_removes")) and self.refuses_losses:
-            # No summary has judged this module, and the variable that refuses losses may not be its own.
-            refused = check_type_list(options.values.get("refuse") or [])
-            options.values["refuse"] = list(dict.fromkeys([*refused, LOSSES]))
-        return options
-
     def _has_tag(self, tag: str) -> bool:
-        """Return whether the command line selects the tasks with this tag, in the place of this task."""
-        selection = TagOptions(frozenset(self.variables.get("ansible_run_tags") or ["all"]),
-                               frozenset(self.variables.get("ansible_skip_tags") or ()))
-        inherited = [evaluate(self.variables.templar, name) for name in self._task._parent.tags]
-        names = [name for value in inherited for name in (value if isinstance(value, list) else [value])]
-        return selection.selects(frozenset({*map(str, names), "nodenet", tag}))
-
-    def _module_defaults(self, module: str) -> dict[str, Any]:
-        """Return the arguments that Ansible gives the task of a module. Its own defaults override the group's."""
-        defaults = {name: values for level in self._task.module_defaults or () for name, values in level.items()}
-        arguments: dict[str, Any] = {}
-        for name in (_GROUP, f"metal.nodenet.{module}"):
-            arguments.update(evaluate(self.variables.templar, defaults.get(name, {})))
-        return arguments
+        """Return whether Ansible would run a task with this tag in the place of this task."""
+        task, values = self._task.copy(), self.variables
+        task.tags = [*self._task._parent.tags, "nodenet", tag]
+        return bool(task.evaluate_tags(set(values.get("ansible_run_tags") or ["all"]),
+                                       set(values.get("ansible_skip_tags") or ()), all_vars=values.raw))

@@ -9,12 +9,14 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ...module_utils.agent.last_applied import MODULE_ORDER
+from ..common.evaluated_once import HAS_LOOK
 from ..common.module_task import run_task
 from ..common.report.diff import IS_SUMMARISED
 from ..common.report.results import error_of
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
+from .clearance import forget_handled_refusal
 from .host_record import HostRecord, ReviewStage
+from .host_steps import needs_stored
 from .play_review import PlayReview
 from .role_review import warn_about_partial_review
 from .role_steps import RoleSteps
@@ -23,29 +25,26 @@ from .role_steps import RoleSteps
 def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     """Return the result of a task. ``action``: its plugin, that of ``kube_nat_chains``."""
     module, host = action._task.action.rpartition(".")[2], str(variables.raw["inventory_hostname"])
-    is_check, is_removal = bool(action._task.check_mode), bool(variables.raw.get("fleet_removes"))
-    # A removal has no review, and must not continue one that has failed.
-    record = HostRecord.read(host)
-    if is_removal:
-        record.stage = ReviewStage.NONE
-    if record.stage in (ReviewStage.NONE, ReviewStage.REPORTED):
-        record.steps, record.results = [], {}
+    is_check, record = bool(action._task.check_mode), HostRecord.read(host)
+    if HAS_LOOK not in variables.raw:
+        # The record belongs to an earlier use of a role.
+        record = HostRecord(host, reviews=record.reviews)
+        forget_handled_refusal(host)
     role = RoleSteps(action, variables, record)
     is_reviewed = is_check and record.stage == ReviewStage.OPEN
 
     def find_stored() -> Variables:
         """Return the variables with ``STORED_BEFORE``. A stored configuration would undo a run that stores none."""
-        if not variables.get("nodenet_node_options") or (variables.is_on("node_persistence") and not is_removal):
+        if role.name != "node" or not needs_stored(variables):
             return variables
-        role.values[STORED_BEFORE] = stored = role.steps.stored()
-        return variables.with_values({STORED_BEFORE: stored})
+        return variables.with_values({STORED_BEFORE: role.find_stored(role.demands())})
 
     def run_module(options: Options) -> dict[str, Any]:
-        if record.stage == ReviewStage.NONE and not (is_check or is_removal) and role.refuses_losses:
+        if record.stage == ReviewStage.NONE and not is_check and role.gate.refused:
             warn_about_partial_review(role.name, host, '--start-at-task, or tags that skip "Look at the node"')
-        result = role.steps.with_of_ansible(role.steps.result(module, role.adjusted(module, options), is_check).result)
+        result = role.run_for_task(module, options, role.demands())
         if is_reviewed:
-            _add_to_review(record, module, result)
+            _add_to_review(role, module, result)
         return dict(action.with_loop_warning(result, options, variables.raw))
 
     try:
@@ -55,7 +54,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         record.error = f"{module}: {error.message}" if is_reviewed else ""
         raise
     finally:
-        if not is_check:
+        if not is_reviewed:
             # A repeated task must look again.
             record.results.pop(module, None)
         record.save()
@@ -63,13 +62,15 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     return result
 
 
-def _add_to_review(record: HostRecord, module: str, result: dict[str, Any]) -> None:
-    if module not in record.reviewed:
-        record.reviewed.append(module)
+def _add_to_review(role: RoleSteps, module: str, result: dict[str, Any]) -> None:
+    record = role.record
+    if module not in record.steps:
+        # Its switch uses the result of an earlier step.
+        record.steps.append(module)
     if result.get("failed"):
         record.error = f"{module}: {error_of(result)}"
     elif result.get("changed"):
         PlayReview(record.review).marker.touch()
     # A module knows only the old rules of the others, and nothing of other nodes.
-    if [step for step in record.steps if step in MODULE_ORDER] != [KUBE_PROXY]:
+    if role.names() != [KUBE_PROXY] or not record.are_steps_known:
         result[IS_SUMMARISED] = True

@@ -172,6 +172,8 @@ def _of_effect(evidence: HostEvidence, effect: str) -> Iterator[Harm]:
     changes = [change for change in evidence.traffic.known_changes if effect in change.effects]
     risk = Risk.UNKNOWN if effect == Effect.UNKNOWN else Risk.NO_LOSS
     for change in changes:
+        if risk == Risk.NO_LOSS and not evidence.gate.refuses(effect, change):
+            continue
         for subject in change.causes if risk == Risk.UNKNOWN else [""]:
             yield Harm(risk, subject, (effect,), f"{change.subject} has the effect {effect}", connections=(change,))
     if evidence.traffic.effects.get(effect, 0) > len(changes):

@@ -12,9 +12,10 @@ from typing import Any
 from ...module_utils.messages import first_names
 from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
-from .enforce import PLAN_AGAIN, EnforcedPlan
+from .enforce import EnforcedPlan
 from .losses import ShownLosses
 from .modules import NodeModules
+from .report.plan_file import PLAN_AGAIN
 from .window_settings import WindowSettings
 
 _NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
@@ -24,7 +25,7 @@ _read_plan = cache(EnforcedPlan)
 
 
 class Window:
-    """The window of one host in the playbook apply."""
+    """The window of one host in the playbook apply, or in a role, which has neither guard nor probes."""
 
     def __init__(self, settings: WindowSettings) -> None:
         """Raise ``ValueError`` for invalid settings, and for those that contradict each other."""
@@ -34,14 +35,13 @@ class Window:
         #: Whether the node arms a guard. In check mode it only reports that it would.
         self.has_guard: bool = value("nodenet_commit_confirm")
         self.guard_timeout: int = value("nodenet_commit_confirm_timeout")
-        self.refuse: list[str] = value("nodenet_refuse")
         #: The position in ``nodenet_probes`` and the kind of each check.
         self.probes = [{"position": step["position"], "kind": step["kind"]} for step in value("nodenet_probes")]
         #: The absolute path; empty if there is no such file.
         self.probe_tasks: str = (value("nodenet_probe_tasks") or {}).get("path", "")
         self.plan_name: str = value("nodenet_plan")
         self.batches: list[int | str] = value("nodenet_serial")
-        if value("nodenet_planned_input") and self.compares_review:
+        if value("nodenet_planned_input") and self.plan_name and self.has_current_endpoints:
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
                              "to false")
 
@@ -56,9 +56,9 @@ class Window:
         return _read_plan(self.plan_name, self.has_current_endpoints) if self.plan_name else None
 
     @property
-    def compares_review(self) -> bool:
+    def separates_endpoints(self) -> bool:
         """Whether the modules must separate the movement of endpoints from other changes."""
-        return bool(self.plan_name) and self.has_current_endpoints
+        return self.has_current_endpoints and (bool(self.plan_name) or self.settings.makes_plan)
 
     def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], modules: NodeModules) -> str:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
@@ -108,9 +108,14 @@ def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> 
             for text in dict.fromkeys(window.plan.weaker_settings(host, window.settings, len(windows))):
                 weaker.setdefault(text, []).append(host)
     if weaker:
-        raise ValueError(f"The window has less protection than the plan has shown. {_with_hosts(weaker)}. No node was "
-                         f"changed. Use the planned values, or {PLAN_AGAIN}")
+        raise ValueError(less_protection(_with_hosts(weaker)))
     return windows
+
+
+def less_protection(differences: str) -> str:
+    """Return the message for a run whose variables protect it less than those of its plan."""
+    return (f"The window has less protection than the plan has shown. {differences}. No node was changed. Use the "
+            f"planned values, or {PLAN_AGAIN}")
 
 
 def _with_hosts(hosts_by_text: Mapping[str, list[str]]) -> str:

@@ -22,7 +22,7 @@ from ..common.selection.host_pattern import first_host
 from ..common.settings import Variables, audited_modules, role_variables, unstored_modules
 from ..common.templating import as_template, as_text
 from ..common.variable_table import VARIABLES
-from .gate import refuses_losses
+from .gate import REFUSING, Gate
 from .preview.variables import preview_variable
 from .probes import describe_probe, probe_steps
 
@@ -42,7 +42,10 @@ class WindowSettings(NamedTuple):
     values: dict[str, Any]
     #: The error for each variable that has no value. It can quote a secret.
     problems: dict[str, str]
+    #: Whether the host refuses losses or other effects.
     refuses_losses: bool = False
+    #: Whether a role saves its review as a plan.
+    makes_plan: bool = False
 
     @classmethod
     def of_host(cls, host: str) -> WindowSettings:
@@ -55,7 +58,7 @@ class WindowSettings(NamedTuple):
         """Return the value of a variable. Raises ``ValueError`` if it is invalid or undefined."""
         if name in self.problems:
             raise ValueError(self.problems[name])
-        return self.values[name]
+        return self.values[name] if name in self.values else value_or_default(name, None)
 
 
 def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSettings]:
@@ -67,6 +70,21 @@ def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSetting
     for host, settings in by_host.items():
         _STORED.add(host, json.dumps(settings))
     return by_host
+
+
+def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: bool) -> WindowSettings:
+    """Return the settings of a role's host. Only a role that enforces or makes a plan has any."""
+    settings = WindowSettings({}, {}, makes_plan=makes_plan)
+    if not (is_pinned or makes_plan):
+        return settings
+    names = [*REFUSING, "nodenet_current_endpoints"]
+    if is_pinned:
+        names += ["nodenet_plan", "nodenet_strict"]
+    for name in names:
+        _add(settings, name, resolve, variables, name)
+    if role == "node":
+        _add(settings, STORAGE, _storage, variables)
+    return settings
 
 
 def batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[int | str]:
@@ -93,7 +111,7 @@ def _resolve(variables: Variables, of_run: WindowSettings) -> WindowSettings:
     if variables.raw.get(PLAYBOOK) == "plan" or settings.values.get("nodenet_plan"):
         _add(settings, STORAGE, _storage, with_defaults)
     with suppress(AnsibleActionFail, TypeError):
-        return settings._replace(refuses_losses=refuses_losses(with_defaults))
+        return settings._replace(refuses_losses=bool(Gate.of(with_defaults).refused))
     return settings
 
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from .templating import evaluate
+
 
 def run_action(outer: Any, name: str, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of the collection's action plugin ``name``. ``outer``: the action plugin of the task."""
@@ -22,3 +24,15 @@ def load_action(outer: Any, plugin: str, module: str, arguments: Mapping[str, An
     return loaders.action_loader.get(f"metal.nodenet.{plugin}", task=task, connection=outer._connection,
                                      loader=outer._loader, play_context=outer._play_context,
                                      templar=templar or outer._templar, shared_loader_obj=loaders)
+
+
+def module_defaults(task: Any, templar: Any, *names: str) -> dict[str, Any]:
+    """Return the arguments that Ansible would give another task in the place of this one.
+
+    ``names``: keys of ``module_defaults``. The defaults of a later one override those of an earlier one.
+    """
+    defaults = {name: values for level in task.module_defaults or () for name, values in level.items()}
+    arguments: dict[str, Any] = {}
+    for name in names:
+        arguments.update(evaluate(templar, defaults.get(name, {})))
+    return arguments

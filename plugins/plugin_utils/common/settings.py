@@ -14,6 +14,7 @@ of its own:
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail, AnsibleError
@@ -23,6 +24,7 @@ from ansible.utils.display import Display
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.blanks import Blank, is_blank
 from ...module_utils.commands.arguments import ARGUMENTS
+from ...module_utils.commands.rule_modules import mode_after
 from ...module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ...module_utils.messages import short_repr
 from ...module_utils.option_table import given_options, is_set
@@ -30,12 +32,13 @@ from ...module_utils.state_dir import DEFAULT_PATH
 from .arguments import given_arguments
 from .blank_variables import blanks_in, is_role_default
 from .entry_lists import SEPARATOR, join_entries, parts_of
+from .evaluated_once import HAS_LOOK, evaluated_once
 from .kubespray import kubespray_options
 from .option_variables import name_inputs, replacing_options
-from .references import missing_facts
+from .references import References, missing_facts
 from .role_defaults import NODE_DEFAULTS
 from .site import is_our_playbook, site_paths
-from .templating import evaluate, with_variables
+from .templating import as_text, evaluate, with_variables
 
 KUBE_PROXY = "kube_nat_chains"
 CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
@@ -49,6 +52,12 @@ NODE_VARIABLES = {
 STORED_BEFORE = "node_stored_before"
 #: The key of a playbook's snapshot that has the files of ``node_cluster``, if they are its source.
 OF_NODE_CLUSTER = "of_node_cluster"
+#: The beginnings of the variables that the tasks of a role or of apply evaluate once for each host.
+_EVALUATED_ONCE = ("kube_nat_", "calico_nat_", "node_", "prerequisites_", "persistence_", "nodenet_refuse",
+                   "nodenet_accept", "nodenet_plan", "nodenet_allow_empty")
+#: A variable that uses one of these changes from step to step.
+_SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
+                 *(f"calico_nat_{module.removeprefix('calico_')}_result" for module in CALICO_MODULES)}
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
@@ -89,7 +98,26 @@ class Variables:
 
     def get(self, name: str) -> Any:
         """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
-        return evaluate(self.templar, self.raw[name]) if name in self.raw else None
+        if name not in self.raw:
+            return None
+        if HAS_LOOK not in self.raw or not name.startswith(_EVALUATED_ONCE):
+            return evaluate(self.templar, self.raw[name])
+        used = References().of([name], [self.raw])
+        if not used or not used.isdisjoint(_SET_BY_STEPS):
+            return evaluate(self.templar, self.raw[name])
+        # The key has the template, because tasks can have different defaults for one variable.
+        return evaluated_once(self.raw, f"{name} {self.raw[name]!r}", lambda: self._evaluate(name, used))
+
+    def _evaluate(self, name: str, used: Collection[str]) -> Any:
+        """Return the value of a template, for which our variables in ``used`` have the values that other tasks get."""
+        values = {}
+        # Ansible reports a variable that uses itself.
+        for other in used if name not in used else ():
+            # The template may handle a variable that is undefined or omitted.
+            with suppress(AnsibleError):
+                if other.startswith(_EVALUATED_ONCE) and (value := self.get(other)) is not None:
+                    values[other] = as_text(value)
+        return evaluate(self.with_values(values).templar if values else self.templar, self.raw[name])
 
     def read(self, name: str) -> Any:
         """Like :meth:`get`, but raise ``AnsibleActionFail`` with the name if the value cannot be evaluated."""
@@ -375,10 +403,8 @@ def _proxy_mode(variables: Variables) -> str:
     result = variables.raw.get("kube_nat_result")
     if not result or any(result.get(key) for key in ("skipped", "skip_reason", "failed", "not_compared")):
         return ""
-    if (variables.get("kube_nat_state") or variables.get("node_state")) == "absent":
-        return "iptables"
-    mode = (result.get("detected") or {}).get("mode", {}).get("value") or variables.get("kube_nat_mode")
-    return "nftables" if mode == "nftables" else "iptables"
+    return mode_after(result, variables.get("kube_nat_state") or variables.get("node_state"),
+                      variables.get("kube_nat_mode"))
 
 
 def _warn_about_state_dirs(module: str, variables: Variables) -> None:

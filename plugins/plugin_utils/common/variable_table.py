@@ -147,9 +147,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "apply": "demand a plan, a probe and a guard; refuse hosts that are not Nodes, losses that the plan did not "
                  "show, and any misspelled variable"}, default=False, pin=Pin.ON),
     "nodenet_plan": _setting("path", "apply", {
-        "apply": "path of a plan.json. If anything that it pins has changed, the run fails before it changes a node. "
-                 "Without it, apply writes whatever the cluster requires"}, harmless="it names the plan",
-        may_be_empty=True),
+        "apply": "path of a plan.json, or of the review.json of a role. If anything that it pins has changed, the run "
+                 "fails before it changes a node. Without it, apply writes whatever the cluster requires"},
+        harmless="it names the plan", may_be_empty=True),
     "nodenet_current_endpoints": _setting("bool", "plan apply", {
         "plan": "list endpoints that have moved in a line of their own, and make a plan that stays valid when more of "
                 "them move",
@@ -176,12 +176,12 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_proposed_command": PlaybookVariable("str", "molecule_init", {
         "molecule_init": "a shell command that prints the manifests, such as kustomize build. The preview job runs it "
                          "in each directory of nodenet_proposed, for the base and the head"}, may_be_empty=True),
-    "nodenet_refuse": _setting("list", "plan apply molecule_init", {
-        "plan": "with losses, fail if the summary has a red line. A preview also fails on effects",
+    "nodenet_refuse": _setting("list", "plan apply remove molecule_init", {
+        "plan": "effects on connections that fail the plan. With losses, it fails if the summary has a red line",
         "apply": "effects on connections that this run must not have, such as [losses]. A node with such changes "
                  "keeps its old rules. See docs/plans.md. It adds to node_refuse and kube_nat_refuse"},
         pin=Pin.MORE_ENTRIES, choices=REFUSABLE),
-    "nodenet_accept": _setting("list", "plan apply", {
+    "nodenet_accept": _setting("list", "plan apply remove", {
         "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
                 "shop/old-web, 198.51.100.10 or HelmRelease/*. It adds to node_accept. See docs/review.md",
         "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
@@ -254,9 +254,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
                                               form=_NAMESPACE),
     "nodenet_pod_deadline": PlaybookVariable("int", _AUDITS, {"verify": "seconds after which the cluster deletes them"},
                                              computed_default="900, and 5 more for each host", limits=(1, _DAY)),
-    "nodenet_fail_on": PlaybookVariable("list", "plan verify collect merge_reports", {
+    "nodenet_fail_on": PlaybookVariable("list", "plan apply remove verify collect merge_reports", {
         "plan": "if this list has the entry changes, fail if a node would change. See docs/ci.md",
-        "verify": "the verdicts that fail the playbook"}, is_gate=True,
+        "verify": "the verdicts that fail the playbook"}, is_gate=True, harmless="apply only warns that it ignores it",
         default=_REPORT_OPTIONS["fail_on"]["default"], choices=_REPORT_OPTIONS["fail_on"]["choices"]),
     "nodenet_ignore": PlaybookVariable("list", "verify collect merge_reports", {
         "verify": "findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md"},
@@ -285,8 +285,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
 
     # Variables of the roles that protect a window, or that have a meaning of their own in a playbook.
     **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
-                    _setting("list", "plan apply", {}, pin=Pin.MORE_ENTRIES, choices=REFUSABLE)),
-    "node_accept": _setting("list", "plan apply", {}, protects=False, harmless=_ACCEPTS_SHOWN),
+                    _setting("list", "plan apply remove", {}, pin=Pin.MORE_ENTRIES, choices=REFUSABLE)),
+    "node_accept": _setting("list", "plan apply remove", {}, protects=False, harmless=_ACCEPTS_SHOWN),
     **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (
         ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),
         ("kube_nat_expect_plan", "str"), ("calico_nat_expect_plans", "dict"))},

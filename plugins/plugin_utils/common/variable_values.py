@@ -25,7 +25,8 @@ from .blank_variables import is_role_default
 from .entry_lists import ENTRY_LISTS, parts_of
 from .host_variables import variables_by_host
 from .references import References
-from .resolver import PLAYBOOK, blank_warning, given_value
+from .report.results import CHANGES
+from .resolver import PLAYBOOK, blank_warning, given_value, resolve
 from .role_defaults import NODE_DEFAULTS, ROLE_DEFAULTS
 from .settings import CALICO_MODULES, NODE_VARIABLES, Variables, audited_modules, prefix_of, role_variables
 from .unknown_variables import is_public
@@ -36,7 +37,11 @@ _OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "co
 #: These playbooks check all their hosts at the start. In an audit, a mistake on one host hides no other result.
 _CHECK_ALL_HOSTS = ("plan", "prepare", "remove", "ipvs_cleanup", "follow")
 _REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
-#: Conditions of tasks read these variables, and would take null for false. The role's own check refuses it, too.
+_OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on"]
+_ONLY_OF_PLAYBOOKS = ("nodenet_strict", "nodenet_probes", "nodenet_probe_tasks", "nodenet_commit_confirm",
+                      "nodenet_serial", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
+                      "nodenet_node_networks")
+#: They select the steps, and null would count as false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
 #: A variable that uses one of these has a value only after that module has run.
 _RESULTS = {f"{prefix_of(module)}_result" for module in MODULE_ORDER}
@@ -65,6 +70,43 @@ def check_playbook_values(variables: Variables, without: Collection[str] = ()) -
         _on_all_hosts(variables, lambda of_host: check.table(of_host, names))
     else:
         check.table(variables, names)
+    if playbook in ("apply", "remove"):
+        _warn_about_fail_on(variables)
+
+
+def check_gate_values(variables: Variables) -> None:
+    """Check the variables of the gate on the host of a role's task, as the playbooks do."""
+    names = [name for name in _OF_GATE if not is_role_default(name, variables.raw.get(name))]
+    if is_set_for_role(variables, "nodenet_plan"):
+        names.append("nodenet_plan")
+    _Check().table(variables, names)
+    _warn_about_fail_on(variables)
+
+
+def _warn_about_fail_on(variables: Variables) -> None:
+    # Its other values are for audits.
+    if "nodenet_fail_on" in variables.raw and CHANGES in resolve(variables, "nodenet_fail_on"):
+        Display().warning(f"nodenet_fail_on: {CHANGES} fails only metal.nodenet.plan, and has no effect on this run")
+
+
+def is_set_for_role(variables: Variables, name: str) -> bool:
+    """Return whether a variable comes from the command line or the play. The playbooks share the inventory."""
+    if name not in variables.raw or name in variables.extra:
+        return name in variables.raw
+    of_inventory = variables.raw["hostvars"].raw_get(variables.raw["inventory_hostname"])
+    return name not in of_inventory or of_inventory[name] != variables.raw[name]
+
+
+def warn_about_window_variables(variables: Variables, has_changes: bool) -> None:
+    """Warn about protections that a role lacks. Those of the inventory are named only if the role changes a node."""
+    names = [name for name in _ONLY_OF_PLAYBOOKS if variables.raw.get(name) not in (None, False, "", [])
+             and (has_changes or name in variables.extra)]
+    if names:
+        Display().warning(f"{', '.join(names)}: the role does not have this protection. To get it, write with "
+                          "metal.nodenet.apply")
+    if has_changes and variables.raw.get("nodenet_plan") and not is_set_for_role(variables, "nodenet_plan"):
+        Display().warning("nodenet_plan in the inventory pins only metal.nodenet.apply. To pin the role, pass it with "
+                          "-e, or set it in the play")
 
 
 def check_defined(variables: Variables, names: Collection[str]) -> None:

@@ -4,6 +4,17 @@
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: check_ansible.yml
 
+# The variables of an include have precedence over those of the caller.
+- name: Judge the removal, if the variables refuse losses
+  tags: [always]
+  ansible.builtin.include_tasks: begin_review.yml
+  vars: &removal
+    kube_nat_state: absent
+    calico_nat_state: absent
+    # If a later module fails, healing must not bring back the rules that are already removed.
+    fleet_removes: true
+    nodenet_has_look: true
+
 - name: Stop healing, which would restore the removed rules
   ansible.builtin.import_role:
     name: metal.nodenet.persistence
@@ -12,19 +23,15 @@
     public: false
   vars:
     persistence_healer: stopped
+    nodenet_has_look: true
 
 - name: Remove rules and sets
   tags: [nodenet]
   block:
-    # The variables of an include have precedence over those of the caller.
     - name: Remove rules and sets
       tags: [always]
       ansible.builtin.include_tasks: rules.yml
-      vars:
-        kube_nat_state: absent
-        calico_nat_state: absent
-        # If a later module fails, healing must not bring back the rules that are already removed.
-        fleet_removes: true
+      vars: *removal
   rescue:
     - name: Start healing again, because the remaining rules are still in use
       ansible.builtin.import_role:
@@ -45,6 +52,8 @@
     name: metal.nodenet.persistence
     tasks_from: remove_of_node
     public: false
+  vars:
+    nodenet_has_look: true
 
 - name: Remove the sysctl file and the module file
   ansible.builtin.import_role:
@@ -52,3 +61,10 @@
     tasks_from: remove
     rolespec_validate: false
     public: false
+  vars:
+    nodenet_has_look: true
+
+- name: End the review
+  tags: [always]
+  ansible.builtin.include_tasks: end_review.yml
+  vars: *removal

@@ -2,6 +2,8 @@
 # Judges the changes of all hosts, and writes nothing. A play with batches follows a play with these tasks.
 - name: Review all hosts
   check_mode: true
+  vars:
+    nodenet_has_look: true
   block:
     - name: Begin the review
       ansible.builtin.import_tasks: begin_review.yml

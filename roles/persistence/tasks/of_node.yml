@@ -5,5 +5,4 @@
   vars:
     # The action plugin takes the options from the variables of this role and of the role node.
     nodenet_node_options: true
-  when: node_state == 'present' or not node_persistence | bool
   tags: [nodenet, persistence]

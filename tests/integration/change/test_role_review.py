@@ -64,7 +64,7 @@ def test_the_role_shows_and_saves_the_summary_of_a_plan(window):
     assert "What changes for connections" not in run.stdout
     assert "+-A cali-cidr-block" in run.stdout
     saved = window.fleet.folder / "saved"
-    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md"]
+    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md", "snapshots"]
     assert window.fleet.read("saved/review.json")["entries"] == window.fleet.read(".nodenet/plan.json")["entries"]
     counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
     assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",

@@ -12,7 +12,7 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import refuses_losses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import weaker_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import STORAGE, resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import resolve, value_or_default
@@ -105,7 +105,7 @@ def test_the_role_warns_about_a_null_gate(warnings):
 
 
 def test_the_gate_of_a_role_refuses_a_typo():
-    for check in (check_node_values, refuses_losses):
+    for check in (check_node_values, Gate.of):
         with pytest.raises(AnsibleActionFail, match="^nodenet_refuse: 'loss' is not one of"):
             check(play(None, {"nodenet_refuse": ["loss"]}))
 

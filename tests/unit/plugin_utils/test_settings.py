@@ -12,7 +12,9 @@ from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, add_demands
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.clearance import clear_for_writing, judged_digest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
     Variables,
     audit_options,
@@ -121,11 +123,16 @@ def test_only_an_extra_variable_gives_a_module_another_state_directory(warnings)
     assert [text.partition(",")[0] for text in warnings] == ["kube_nat_state_dir: /a is ignored"]
 
 
-def test_apply_adds_its_refused_effects_and_warns_about_another_guard(warnings):
-    given = options(MASQ, node_refuse=["rejected"], node_guard="x")
-    add_demands(MASQ, given, Demands(only_checks=False, guard="ours", refuse=["dropped"]))
-    assert (given.values["refuse"], given.values["guard"]) == (["rejected", "dropped"], "ours")
-    assert [text.partition(",")[0] for text in warnings] == ["node_guard: x is ignored"]
+def test_a_module_refuses_by_itself_what_no_verdict_has_approved():
+    gate = Gate.of(variables({"node_refuse": ["rejected"], "nodenet_refuse": ["dropped"],
+                              "kube_nat_refuse": ["losses"]}))
+    judged, other = (options(MASQ, node_refuse=["rejected"], calico_nat_masq_nat_port_range=ports)
+                     for ports in ("1000:2000", "1000:3000"))
+    record = HostRecord("node1", approved={MASQ: judged_digest(judged)})
+    for given in (judged, other):
+        clear_for_writing(MASQ, given, record, gate, is_pinned=True)
+    assert (judged.values["refuse"], judged.values.get("expect_plan")) == ([], None)
+    assert (other.values["refuse"], other.values["expect_plan"]) == (["rejected", "losses", "dropped"], "")
 
 
 def test_the_role_node_keeps_the_defaults_of_prerequisites_that_it_does_not_derive():
@@ -157,7 +164,7 @@ def test_a_message_names_the_variable(module, task, message, expected):
 
 def test_a_refusal_names_the_variable_of_the_playbook():
     given = options(KUBE)
-    add_demands(KUBE, given, Demands(only_checks=False, refuse=["dropped"]))
+    clear_for_writing(KUBE, given, HostRecord("node1"), Gate(["dropped"]), is_pinned=False)
     assert (given.values["refuse"], given.name_variables("refuse: x")) == (["dropped"], "nodenet_refuse: x")
 
 

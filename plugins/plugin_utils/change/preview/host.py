@@ -92,7 +92,7 @@ class _PreviewHost:
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]
-        request = PreviewRequest(params, concerned, files, any(refused.values()) or self._node.refuses_losses,
+        request = PreviewRequest(params, concerned, files, any(refused.values()) or bool(self._node.gate.refused),
                                  facts.empty_pools)
         response = (json.loads(json.dumps(preview(request, state))) if state
                     else self._node.command("preview", {"request": json.dumps(request)}))
@@ -111,7 +111,7 @@ class _PreviewHost:
         effects = [effect for name, result in results.items() for effect in refused[name]
                    if effect in (LOSSES, Effect.UNKNOWN) or result.get("traffic") or result.get("not_compared")]
         gate = self._node.gate
-        return gate._replace(refused=[*gate.refused, *effects])
+        return Gate([*(effect for effect in gate.refused if effect == LOSSES), *effects], gate.accepted)
 
     def _validated(self, module: str, options: Options) -> dict[str, Any]:
         checked = ArgumentSpecValidator(**ARGUMENTS[module]).validate(

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 
 from ....module_utils.finding import (
     NOT_COMPARED,
@@ -19,9 +20,9 @@ from ...common.report.junit import FAILURE, SKIPPED, Case, error_cases
 from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
 from ...common.report.values import first_of
-from ..verdict import Risk
+from ..verdict import Harm, Risk
 from .fleet import Fleet
-from .refusal import harm_texts, refusal_texts, with_advice
+from .refusal import harm_texts, refusal, refusal_texts, with_advice
 
 
 def plan_fails_on(fail_on: Collection[str]) -> set[str]:
@@ -29,11 +30,16 @@ def plan_fails_on(fail_on: Collection[str]) -> set[str]:
     return {CHANGES, NOT_COMPARED}.intersection(fail_on) if CHANGES in fail_on else set()
 
 
-def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
-    """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`."""
+def plan_failure_message(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False) -> str:
+    """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`.
+
+    ``is_preview``: the caller names the refused effects that are no losses.
+    """
     parts = [f"{compact_hosts(fleet.failed)}: no plan, the summary shows the reason"] if fleet.failed else []
-    if _refusing_hosts(fleet):
-        parts.append(f"Losses are refused: {first_of(refusal_texts(fleet.verdict, fleet.entries), '. ')}")
+    verdict = replace(fleet.verdict, harms=_refused(fleet, is_preview))
+    if verdict.refused:
+        text = refusal(verdict, first_of(refusal_texts(verdict, fleet.entries), ". "))
+        parts.append(text[0].upper() + text[1:])
     if CHANGES in fail_on and fleet.changed_hosts:
         parts.append(f"Changes on: {compact_hosts(fleet.changed_hosts)}")
     if NOT_COMPARED in fail_on and fleet.not_compared:
@@ -41,19 +47,18 @@ def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
     return with_advice(". ".join(parts), fleet.verdict)
 
 
-def _refusing_hosts(fleet: Fleet) -> set[str]:
-    """Return the hosts with a refused loss, or with something refused that may hide one."""
-    return {host for harm in fleet.verdict.refused if LOSSES in harm.refused_by for host in harm.hosts}
+def _refused(fleet: Fleet, is_preview: bool) -> list[Harm]:
+    return [harm for harm in fleet.verdict.refused if LOSSES in harm.refused_by or not is_preview]
 
 
-def plan_cases(fleet: Fleet, fail_on: Collection[str]) -> Iterator[Case]:
+def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False) -> Iterator[Case]:
     """Yield the cases of a plan. A change is what a plan is for, so it passes unless ``fail_on`` has it."""
-    refused = _refusing_hosts(fleet)
+    refused = {host for harm in _refused(fleet, is_preview) for host in harm.hosts}
     lines = [(f"{entry.label.replace('Loss', 'LOSS')}: {'. Warning: '.join([text, *entry.warnings])}", set(entry.hosts))
              for entry in fleet.entries if entry.is_loss for text in entry.texts]
     gaps: dict[str, list[str]] = {}
     for harm in fleet.verdict.refused:
-        if harm.risk == Risk.UNKNOWN:
+        if harm.risk != Risk.LOSS:
             for host in harm.hosts:
                 gaps.setdefault(host, []).extend(harm_texts([harm]))
     for group in fleet.groups:

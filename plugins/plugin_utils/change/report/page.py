@@ -18,8 +18,8 @@ from .preview import PreviewReport
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
-              preview: PreviewReport | None = None) -> Page:
-    """Return the page of a plan. ``window``: lines about the change window, by subject."""
+              preview: PreviewReport | None = None, name: str = "plan") -> Page:
+    """Return the page of a plan. ``window``: lines about the change window, by subject. ``name``: of its files."""
     failed: dict[str, list[str]] = {}
     for host, error in fleet.failed.items():
         failed.setdefault(error, []).append(host)
@@ -30,7 +30,7 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Seque
                 options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
     return Page("Preview" if preview else "Plan", format_summary(fleet, preview), about, PLAN, fleet.groups,
                 failed, fleet.warnings, traffic_title="What changes for traffic", rules_title="Changed rules",
-                rest="The file plan.md has all of them, up to 1 MB.",
+                rest=f"The file {name}.md has all of them, up to 1 MB.",
                 template=Path(__file__).with_name("plan.html.j2"),
                 sections={"options": options, "first_warnings": first_warnings(fleet), "window": window,
                           "window_note": WINDOW_NOTE, "entries": fleet.entries,

@@ -21,6 +21,7 @@ from ...common.cluster.file import load_items
 from ...common.cluster.old_versions import as_version
 from ...common.files import sha256_of, write_private
 
+PLAN_AGAIN = "make a new plan and review it"
 #: The parts of ``review``, which only a plan for current endpoints has.
 _REVIEW = {"objects": dict, "target_ports": dict, "modules": list, "hosts": dict, "changes": dict}
 #: The tenth byte of a gzip file, as Python writes it on Linux, on macOS, and from version 3.13 on.
@@ -41,7 +42,8 @@ def read_plan(path: str) -> dict[str, Any]:
     except (OSError, ValueError) as error:
         raise StateError(f"{path} is not a plan: {error}") from None
     if not isinstance(stored, dict) or PLAN.key not in stored:
-        raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json of metal.nodenet.plan")
+        raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json of metal.nodenet.plan, or "
+                         "the review.json of a role from version 0.7.0 on")
     plan = PLAN.read(stored, path)
     if "preview" in plan:
         raise StateError(f"{path} is a preview of manifests, which cannot be applied to nodes. Apply the manifests "

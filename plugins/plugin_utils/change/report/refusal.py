@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ....module_utils.messages import short_repr
@@ -14,6 +14,7 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..verdict import Harm, Risk, Ruling, Verdict
 from .entries import Entry
+from .plan_file import PLAN_AGAIN
 
 
 def is_accepted(verdict: Verdict, subjects: Iterable[str], hosts: Sequence[str]) -> bool:
@@ -37,13 +38,27 @@ def refused_entries(verdict: Verdict, entries: Iterable[Entry], host: str = "") 
 
 
 def refusal_texts(verdict: Verdict, entries: Iterable[Entry], host: str = "") -> list[str]:
-    """Return what ``losses`` refuses. The texts about one host have their warnings."""
+    """Return what is refused. The texts about one host have their warnings."""
     red = refused_entries(verdict, entries, host)
     named = {subject for entry in red for subject in entry.subjects}
-    others = [harm for harm in verdict.refused
-              if LOSSES in harm.refused_by and harm.subject not in named and (not host or host in harm.hosts)]
+    others = [harm for harm in verdict.refused if harm.subject not in named and (not host or host in harm.hosts)]
     return [*(f"{entry.text}. Warning: {entry.warning}" if host and entry.warnings else entry.text for entry in red),
             *(f"{text} on {compact_hosts(harm.hosts)}" for harm in others for text in harm_texts([harm]))]
+
+
+def refusal(verdict: Verdict, texts: str) -> str:
+    """Return the sentence that begins the message of a refusal. ``texts``: what is refused."""
+    has_losses = any(LOSSES in harm.refused_by for harm in verdict.refused)
+    return f"{'losses' if has_losses else 'effects'} are refused: {texts}"
+
+
+def not_as_planned(problems: Mapping[str, str]) -> str:
+    """Return the message of a pinned run in which some hosts differ from the plan. ``problems``: by host."""
+    hosts_by_problem: dict[str, list[str]] = {}
+    for host, problem in problems.items():
+        hosts_by_problem.setdefault(problem, []).append(host)
+    causes = first_of((f"{compact_hosts(hosts)}: {problem}" for problem, hosts in hosts_by_problem.items()), ". ")
+    return f"{compact_hosts(problems)}: not as planned. No node was changed, so {PLAN_AGAIN}. {causes}"
 
 
 def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:

@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Collection, Mapping
+import os
+import shlex
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -53,30 +54,33 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     if not preview and arguments["snapshot"].get("calico"):
         _warn_about_calico(fleet, variables)
     fail_on = plan_fails_on(arguments["fail_on"])
-    paths = _write_plan(fleet, dest, arguments["snapshot"], fail_on, arguments["window"], preview) if dest else {}
+    paths = {}
+    if dest:
+        paths = _write_plan(fleet, dest, PLAN_REPORT, arguments["snapshot"], arguments["window"], preview)
+        cases = plan_cases(fleet, fail_on, bool(preview))
+        paths.update(write_junit(dest, PLAN_REPORT, preview.cases(cases) if preview else cases,
+                                 _about_plan(fleet, arguments["snapshot"], preview)))
     table, summary = format_table(fleet, arguments["details"]), format_summary(fleet, preview)
     entries = format_entries(fleet, arguments["details"])
     lines = [*(line for line, _is_red in entries), *format_preview(preview), "", *format_counts(fleet, preview),
              *map(printable, advice(fleet.verdict)), *page_line(paths)]
-    failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on))
+    failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on, bool(preview)))
     print_report(lines, red={line for line, is_red in entries if is_red})
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,
             "groups": group_data(fleet), "differing_hosts": fleet.changed_hosts, "failed_hosts": list(fleet.failed),
             **paths, "failure": ". ".join(filter(None, failures))}
 
 
-def write_review(fleet: Fleet, folder: Path, name: str) -> list[str]:
-    """Write the reports of a role, and return the line that names the page. Raises ``OSError``.
+def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]) -> list[str]:
+    """Write the review of a role as a plan, and return the lines that name its files. Raises ``OSError``.
 
-    They do not replace the files of a plan, which apply may still need.
+    They do not replace the files of the playbook plan, which apply may still need.
     """
-    about = {key: value for key, value in about_report({}).items() if key != "snapshot"}
-    page = plan_page(fleet, about)._replace(rest=f"The file {name}.md has all of them, up to 1 MB.")
-    paths = write_page(page, folder, f"{name}.html")
-    write_private(str(folder / f"{name}.md"), format_markdown(fleet, about).encode())
-    content = {"created": about["created"], "versions": tool_versions(), **plan_data(fleet)}
-    write_private(str(folder / f"{name}.json"), (json.dumps(content, indent=1) + "\n").encode())
-    return page_line(paths)
+    paths = _write_plan(fleet, folder, name, snapshot)
+    if fleet.failed or not fleet.changed_hosts:
+        return page_line(paths)
+    pin = shlex.quote(os.path.relpath(paths["plan_json"]))
+    return [*page_line(paths), f"To write exactly this, run the play or apply with: -e nodenet_plan={pin}"]
 
 
 def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
@@ -88,30 +92,36 @@ def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
                        "manage them, or false to leave them out of audits, too"] = hosts
 
 
-def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any], fail_on: Collection[str],
-                given_window: Mapping[str, Any], preview: PreviewReport | None) -> dict[str, str]:
-    """Write the files of a plan, and return their paths as return values of the module."""
-    about = about_report(snapshot)
+def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
+                given_window: Mapping[str, Any] | None = None, preview: PreviewReport | None = None) -> dict[str, str]:
+    """Write the page, the Markdown and the JSON of a plan, and return their paths as return values of the module."""
+    about = _about_plan(fleet, snapshot, preview)
     more: dict[str, Any] = {"pins": stored_pins(list(fleet.hashes)) if snapshot.get(HAS_SETTINGS) else {}}
     window = {str(subject): list(map(str, lines if isinstance(lines, list) else [lines]))
-              for subject, lines in given_window.items()}
+              for subject, lines in (given_window or {}).items()}
     if fleet.reviews:
-        about["endpoints"] = format_movement(fleet)
         modules = sorted({name for one in fleet.reviews.values() for name in one})
         # The plan must outlive its snapshot, which later runs remove.
         more["review"] = {**fixed_part(load_items(snapshot["path"]) if snapshot.get("path") else [], modules),
                           "modules": modules, "hosts": fleet.reviews, "changes": fleet.reviewed_changes}
-    cases = plan_cases(fleet, fail_on)
     if preview:
-        del about["snapshot"]
         # Without the hashes of the hosts, nothing can enforce this file.
-        more, cases = {"hosts": {}, "losses": {}, "pins": {}, "preview": preview.data()}, preview.cases(cases)
-    json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
+        more = {"hosts": {}, "losses": {}, "pins": {}, "preview": preview.data()}
+    json_path, markdown_path = str(folder / f"{name}.json"), str(folder / f"{name}.md")
     PLAN.check_replaceable(json_path)
-    paths = write_page(plan_page(fleet, about, window, preview), folder, "plan.html")
+    page = plan_page(fleet, about, window, preview, name)
+    paths = write_page(page, folder, f"{name}.html")
     write_plan(json_path, {"created": about["created"],
                            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
                            "versions": tool_versions(), **plan_data(fleet), **more})
     write_private(markdown_path, format_markdown(fleet, about, window, preview).encode())
-    return {"plan_json": json_path, "plan_md": markdown_path, **paths,
-            **write_junit(folder, PLAN_REPORT, cases, about)}
+    return {"plan_json": json_path, "plan_md": markdown_path, **paths}
+
+
+def _about_plan(fleet: Fleet, snapshot: dict[str, Any], preview: PreviewReport | None) -> dict[str, str]:
+    about = about_report(snapshot)
+    if fleet.reviews:
+        about["endpoints"] = format_movement(fleet)
+    if preview:
+        del about["snapshot"]
+    return about

@@ -21,6 +21,7 @@ from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
 from ..cluster.sources import find_on_controller
+from ..evaluated_once import evaluated_once
 from ..option_variables import rewrite_messages
 from ..settings import Options, Variables
 from .transfer import ensure_on_node, remote_state_dir
@@ -51,6 +52,15 @@ class RuleRequest(NamedTuple):
             given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
             return rewrite_messages(result, lambda text: options.name_variables(text.replace(sent, given)))
         return rewrite_messages(result, options.name_variables)
+
+
+def reduced_cluster(action: Any, variables: Mapping[str, Any], paths: Any) -> ReducedFile:
+    """Return the objects in the files of an option ``cluster``. Raises ``ClusterFileError``.
+
+    All tasks of a role get the objects that its first task has read, also if somebody replaces the files.
+    """
+    return ReducedFile(*evaluated_once(variables, f"cluster {paths}", lambda: reduce_files(
+        find_on_controller(action, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)))
 
 
 class RuleRequests:
@@ -86,8 +96,7 @@ class RuleRequests:
         removes_entries = state == "absent" and exclusive is not None and not boolean(exclusive, strict=False)
         if state not in ("present", "rendered") and not removes_entries:
             return None
-        source = reduce_files(find_on_controller(self._action, "cluster", arguments["cluster"]), C.DEFAULT_LOCAL_TMP,
-                              display.vv)
+        source = reduced_cluster(self._action, self._variables, arguments["cluster"])
         folder, file_name = remote_state_dir(arguments).file(CACHE), source.sha256 + CACHE_SUFFIX
         in_cache = f"{folder}/{file_name}"
         if in_cache not in self._paths:

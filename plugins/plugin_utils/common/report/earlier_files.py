@@ -12,14 +12,14 @@ from ....module_utils.stored.formats import AUDIT_REPORT, PLAN
 
 #: The names of the reports. Their files add a suffix.
 VERIFY_REPORT, PLAN_REPORT, READINESS_REPORT = "verify", "plan", "nftables_readiness"
-_DATA_FORMATS = {VERIFY_REPORT: AUDIT_REPORT, PLAN_REPORT: PLAN}
 
 
 def remove_report(folder: Path, name: str, keep: Iterable[str]) -> None:
     """Remove the files of a report, except those in ``keep``. Raises ``OSError`` and ``NewerFormatError``."""
-    if name not in _DATA_FORMATS:
+    if name == READINESS_REPORT:
         return
-    _DATA_FORMATS[name].check_replaceable(str(folder / f"{name}.json"))
+    # The review of a role is a plan with another name.
+    (AUDIT_REPORT if name == VERIFY_REPORT else PLAN).check_replaceable(str(folder / f"{name}.json"))
     kept = {Path(path).resolve() for path in keep}
     for path in (folder / f"{name}.{suffix}" for suffix in ("json", "html", "md")):
         if path.resolve() not in kept:

@@ -1,0 +1,338 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Each protection has the same outcome in the role, also in batches and with the strategy free, and in apply."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import subprocess
+from contextlib import ExitStack
+
+import pytest
+import yaml
+from support.builders import endpoint_slice, service
+from support.fleet import Fleet
+from support.node import node
+
+HOSTS = ("node1", "node2")
+WAYS = ("role", "serial", "free", "apply")
+GATE = {"node_refuse": ["losses"]}
+SERVICES = {"default/kubernetes": 1, "kube-system/dns": 10, "shop/web": 80, "shop/cart": 81}
+
+
+class Site:
+    """Two dual-stack nodes with rules, and one way to review a change and to write it."""
+
+    def __init__(self, stack, folder, way):
+        self.way, self.folder = way, folder
+        self.fleet = Fleet(folder, {name: stack.enter_context(node()) for name in HOSTS})
+        for number, host in enumerate(self.fleet.nodes.values(), 11):
+            host.add_interface("eth0", [f"192.0.2.{number}/24", f"2001:db8::{number}/64"])
+            host.add_interface("eth1", [f"203.0.113.{number}/24"])
+        play = {"hosts": "nodes", "gather_facts": False}
+        role = {**play, "roles": ["metal.nodenet.node"]}
+        review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
+        keywords = {"serial": {"serial": 1}, "free": {"strategy": "free"}}.get(way)
+        self.fleet.write("site.yml", [{**play, **keywords, "tasks": [review]}, {**role, **keywords}] if keywords
+                         else [role])
+        self.fleet.write("first.yml", [role])
+        self.plan = "reports/plan.json" if way == "apply" else "reports/review.json"
+        self.export()
+        self.set()
+        self.fleet.run("first.yml").ok()
+
+    def export(self, pod=5, without=(), emptied=()):
+        items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in HOSTS]
+        for key, number in SERVICES.items():
+            namespace, name = key.split("/")
+            spec = {"clusterIPs": [f"10.96.0.{number}", f"fd00:96::{number}"], "ipFamilies": ["IPv4", "IPv6"]}
+            objects = [service(name, clusterIP=spec["clusterIPs"][0], **spec)]
+            if name == "web":
+                objects[0]["spec"]["type"] = "NodePort"
+                objects[0]["spec"]["ports"][0]["nodePort"] = 30080
+            for family, address in (("IPv4", f"10.244.1.{pod}"), ("IPv6", f"fd00:244::{pod}")):
+                pods = () if key in emptied else (address,)
+                objects.append({**endpoint_slice(*pods, name=f"{name}-{family.lower()}", service_name=name),
+                                "addressType": family})
+            items += [{**item, "metadata": {**item["metadata"], "namespace": namespace}}
+                      for item in objects if key not in without]
+        self.fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": items})
+
+    def set(self, of_hosts=None, **variables):
+        self.fleet.set_variables(**{
+            "node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}", "node_prerequisites": False,
+            "persistence_units": "never", "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16", "fd00:244::/56"]},
+            "nodenet_dir": "reports", "ansible_become": False, **variables})
+        inventory = yaml.safe_load((self.folder / "inventory.yml").read_text())
+        for host, values in (of_hosts or {}).items():
+            inventory["all"]["children"]["nodes"]["hosts"][host].update(values)
+        self.fleet.write("inventory.yml", inventory)
+
+    def review(self, *options, **variables):
+        command = ["metal.nodenet.plan"] if self.way == "apply" else ["site.yml", "--check", "--diff"]
+        return self.fleet.run(*command, *options, **variables)
+
+    def write(self, *options, **variables):
+        return self.fleet.run("metal.nodenet.apply" if self.way == "apply" else "site.yml", *options, **variables)
+
+    def is_refused(self, message, *options, **variables):
+        before = self.fleet.saves()
+        self.write(*options, **variables).failed(message)
+        return self.fleet.saves() == before
+
+    def hosts_with(self, text):
+        return [name for name, saves in self.fleet.saves().items() if text in "".join(saves.values())]
+
+    def printed_option(self):
+        page = (self.folder / self.plan).with_suffix(".md").read_text()
+        return shlex.split(page.partition("accept it with: ")[2].partition("\n")[0])
+
+
+def a_loss_on_the_last_host_stops_the_first(site):
+    site.export(pod=6)
+    site.set({"node2": {"kube_nat_nodeport_addresses": ["192.0.2.0/24"]}}, **GATE)
+    site.review().failed("Losses are refused")
+    assert site.is_refused("are refused")
+
+
+def the_printed_option_accepts_only_what_was_shown(site):
+    narrow = {"kube_nat_nodeport_addresses": ["192.0.2.0/24", "2001:db8::/64"]}
+    site.set({"node2": narrow}, **GATE)
+    site.review().failed()
+    option = site.printed_option()
+    site.export(emptied=["shop/web"])
+    assert site.is_refused("are refused", *option)
+    site.export(pod=6)
+    site.set({"node1": narrow, "node2": narrow}, **GATE)
+    assert site.is_refused("are refused", *option)
+    site.set({"node2": {"kube_nat_nodeport_addresses": ["203.0.113.0/24", "2001:db8::/64"]}}, **GATE)
+    assert site.is_refused("are refused", *option)
+    site.set({"node2": narrow}, **GATE)
+    site.write(*option).ok()
+    assert site.hosts_with("fd00:244::6") == list(HOSTS)
+
+
+def the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all(site):
+    site.set(**GATE)
+    site.export(without=["shop/cart"])
+    site.review().failed()
+    option = site.printed_option()
+    site.export(pod=6, without=["shop/cart"])
+    site.write(*option, "--limit=node2").ok()
+    assert site.hosts_with("shop/cart") == ["node1"]
+    site.export(emptied=["shop/cart"])
+    site.write(nodenet_accept=["shop/cart"]).ok()
+    assert site.hosts_with("shop/cart:http has no endpoints") == list(HOSTS)
+
+
+def a_pinned_run_writes_only_the_plan(site):
+    site.export(pod=6)
+    site.review().ok()
+    site.export(pod=7)
+    assert site.is_refused("The input has changed since the plan", nodenet_plan=site.plan)
+    site.export(pod=6)
+    site.set({"node2": {"kube_nat_masquerade_all": True}})
+    assert site.is_refused("kube_nat_masquerade_all has changed since the plan", nodenet_plan=site.plan)
+    site.set()
+    site.write(nodenet_plan=site.plan).ok()
+    assert site.hosts_with("10.244.1.6") == list(HOSTS)
+    assert not site.write(nodenet_plan=site.plan).ok().changed()
+
+
+def a_plan_for_current_endpoints_lets_only_pods_move(site):
+    site.set(nodenet_current_endpoints=True, kube_nat_masquerade_all=True)
+    site.review().ok()
+    site.export(pod=7, without=["shop/cart"])
+    assert site.is_refused("Service shop/cart was deleted", nodenet_plan=site.plan)
+    site.export(pod=7)
+    site.write(nodenet_plan=site.plan).ok()
+    assert site.hosts_with("10.244.1.7") == list(HOSTS)
+
+
+def a_pinned_run_keeps_the_gate_of_its_plan(site):
+    site.export(pod=6)
+    site.review(**GATE).ok()
+    assert site.is_refused('node_refuse no longer has "losses"', nodenet_plan=site.plan)
+
+
+def a_host_that_the_plan_lacks_stops_all(site):
+    site.export(pod=6)
+    site.review("--limit=node1").ok()
+    assert site.is_refused("this node is not in", nodenet_plan=site.plan)
+
+
+def the_variables_are_evaluated_once(site):
+    """The source of a variable changes after its first answers, which a check of the variables may take."""
+    (site.folder / "source.sh").write_text(
+        f"echo >>{site.folder}/calls-$1; [ $(wc -l <{site.folder}/calls-$1) -le 2 ] && echo [] || echo [192.0.2.0/24]")
+    site.export(pod=6)
+    site.set(kube_nat_nodeport_addresses=f"{{{{ lookup('pipe', 'sh {site.folder}/source.sh ' ~ inventory_hostname) "
+                                         "| from_yaml }}", node_prerequisites=True, prerequisites_install=False,
+             prerequisites_br_netfilter=False, prerequisites_sysctl_file=f"{site.folder}/sysctl.conf", **GATE)
+    site.write().ok()
+    assert (site.hosts_with("10.244.1.6"), site.hosts_with("-d 192.0.2.")) == (list(HOSTS), [])
+    assert len((site.folder / "calls-node2").read_text()) <= 2
+
+
+def another_effect_is_refused_before_any_write(site):
+    site.export(pod=6)
+    site.set({"node2": {"kube_nat_masquerade_all": True, "nodenet_refuse": ["masqueraded"]}})
+    site.review().failed("has the effect masqueraded")
+    assert site.is_refused("has the effect masqueraded")
+
+
+def a_variable_of_the_gate_is_checked(site):
+    site.export(pod=6)
+    site.review(nodenet_refuse="loss").failed("nodenet_refuse: 'loss' is not one of")
+    assert site.is_refused("nodenet_refuse: 'loss' is not one of", nodenet_refuse="loss")
+    text = site.write(nodenet_refuse=None, nodenet_fail_on=["changes"]).ok().flat
+    assert "nodenet_refuse is null" in text and "nodenet_fail_on: changes fails only metal.nodenet.plan" in text
+
+
+def an_export_of_one_namespace_fails(site):
+    site.export(without=["default/kubernetes", "kube-system/dns"])
+    site.review().failed("default/kubernetes")
+    assert site.is_refused("allow_empty")
+
+
+def a_review_that_fails_leaves_no_older_one(site):
+    site.review().ok()
+    (site.folder / "cluster.json").write_text("{")
+    site.review().failed()
+    assert not [path for path in (site.folder / "reports").iterdir() if path.suffix in (".html", ".md", ".json")]
+
+
+def a_rollback_after_a_refusal_changes_nothing(site):
+    site.export(pod=6)
+    site.fleet.playbook("apply").ok()
+    site.export(pod=6, without=["shop/cart"])
+    assert site.is_refused("are refused", **GATE)
+    site.fleet.playbook("rollback")
+    assert site.hosts_with("10.244.1.6") == list(HOSTS)
+
+
+PROTECTIONS = [
+    a_pinned_run_writes_only_the_plan, a_loss_on_the_last_host_stops_the_first,
+    the_printed_option_accepts_only_what_was_shown,
+    the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all,
+    a_plan_for_current_endpoints_lets_only_pods_move, a_pinned_run_keeps_the_gate_of_its_plan,
+    a_host_that_the_plan_lacks_stops_all, the_variables_are_evaluated_once, another_effect_is_refused_before_any_write,
+    a_variable_of_the_gate_is_checked, an_export_of_one_namespace_fails, a_review_that_fails_leaves_no_older_one,
+    a_rollback_after_a_refusal_changes_nothing]
+FAST = [(a_pinned_run_writes_only_the_plan, "role"), (a_loss_on_the_last_host_stops_the_first, "free")]
+
+
+@pytest.fixture
+def make_site(tmp_path):
+    with ExitStack() as stack:
+        yield lambda way: Site(stack, tmp_path, way)
+
+
+@pytest.mark.parametrize(("protection", "way"), [
+    pytest.param(protection, way, id=f"{protection.__name__}-{way}",
+                 marks=() if (protection, way) in FAST else pytest.mark.slow)
+    for protection in PROTECTIONS for way in WAYS])
+def test_a_protection_holds_in_each_way(make_site, protection, way):
+    protection(make_site(way))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("current_endpoints", [False, True])
+def test_the_plan_of_one_way_pins_the_other(make_site, current_endpoints):
+    site = make_site("role")
+    for pod, reviews, writes in ((6, "role", "apply"), (7, "apply", "role")):
+        site.export(pod=pod)
+        site.set(nodenet_current_endpoints=current_endpoints, kube_nat_masquerade_all=pod == 6)
+        site.way = reviews
+        site.review().ok()
+        site.way, plan = writes, f"reports/{'review' if reviews == 'role' else 'plan'}.json"
+        assert site.is_refused("not as planned", nodenet_plan=plan, kube_nat_masquerade_bit=12)
+        site.write(nodenet_plan=plan).ok()
+        assert site.hosts_with(f"10.244.1.{pod}") == list(HOSTS)
+
+
+@pytest.mark.slow
+def test_a_plan_in_the_inventory_does_not_pin_the_role_and_one_in_the_play_does(make_site):
+    site = make_site("role")
+    site.review().ok()
+    site.export(pod=6)
+    site.set(nodenet_plan="reports/missing.json", nodenet_strict=True)
+    text = site.write().ok().flat
+    assert "in the inventory pins only metal.nodenet.apply" in text and "nodenet_strict: the role does not" in text
+    site.export(pod=7)
+    site.fleet.write("site.yml", [{**site.fleet.read("site.yml")[0], "vars": {"nodenet_plan": site.plan}}])
+    assert site.is_refused("not as planned")
+    assert site.is_refused("nodenet_plan", "--start-at-task=Manage service rules")
+
+
+@pytest.mark.slow
+def test_an_export_that_is_replaced_after_the_verdict_is_not_written(make_site):
+    site = make_site("role")
+    site.export(without=["shop/cart"])
+    (site.folder / "cluster.json").rename(site.folder / "later.json")
+    site.export(pod=6)
+    # Ansible evaluates the condition of a role before each of its tasks.
+    replace = "node_review_ended is undefined or lookup('pipe', 'cp later.json cluster.json') is defined"
+    play = {"hosts": "nodes", "gather_facts": False, "roles": [{"role": "metal.nodenet.node", "when": replace}]}
+    site.fleet.write("site.yml", [play])
+    site.write(**GATE).ok()
+    assert "cart" not in (site.folder / "cluster.json").read_text()
+    assert site.hosts_with("shop/cart") == site.hosts_with("10.244.1.6") == list(HOSTS)
+
+
+@pytest.mark.slow
+def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_review(make_site):
+    site = make_site("free")
+    site.export(pod=6)
+    site.set({"node1": {"kube_nat_nodeport_addresses": ["192.0.2.0/24"]}}, **GATE)
+    before, (review, write) = site.fleet.saves(), site.fleet.read("site.yml")
+    leave = {"ansible.builtin.meta": "end_host", "when": "inventory_hostname == 'node2'"}
+    site.fleet.write("site.yml", [{**review, "strategy": "linear", "serial": 1, "pre_tasks": [leave]},
+                                  {**write, "hosts": "node2"}])
+    assert site.is_refused("Losses are refused")
+    site.fleet.write("site.yml", [{**write, "strategy": "linear", "ignore_errors": True}])
+    site.write().ok()
+    assert site.fleet.saves() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("variable", ["node_refuse", "nodenet_refuse", "calico_nat_refuse"])
+def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
+    site = make_site("apply")
+    site.set({"node2": {variable: ["losses"]}})
+    before = site.fleet.saves()
+    run = site.fleet.playbook("remove").failed("Losses are refused")
+    assert site.fleet.saves() == before
+    option = shlex.split(run.text.rpartition("accept it with: ")[2].partition("\n")[0].rstrip("'\""))
+    site.fleet.playbook("remove", *option).ok()
+    assert site.hosts_with("KUBE-") == []
+
+
+@pytest.mark.slow
+def test_a_task_shows_its_arguments_with_vvv(make_site):
+    site = make_site("role")
+    task = site.write("-vvv").ok().stdout.partition("Manage service rules]")[2].partition("\nTASK [")[0]
+    assert "module_args" in task and "fd00:244::/56" in task
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("options", "seconds"), [(["--step"], 0), ([], 40)], ids=["step", "time"])
+def test_an_old_look_is_not_the_result_of_a_task(make_site, options, seconds):
+    site = make_site("role")
+    # Ansible evaluates the condition before each task. It flushes the rules after the look, and sets that back in time.
+    (site.folder / "age.py").write_text(f"""
+import glob, json, subprocess
+for path in glob.glob("local/*/nodenet-host-records/*.json"):
+    [(host, text)] = json.load(open(path)).items()
+    record = json.loads(text)
+    json.dump({{host: json.dumps({{**record, "expires": record.get("expires", 0) - {seconds}}})}}, open(path, "w"))
+subprocess.run("ip netns exec {site.fleet.nodes["node1"].name} iptables -t nat -F".split(), check=True)
+""")
+    age = "node_look is undefined or kube_nat_result is defined or lookup('pipe', 'python3 age.py') is defined"
+    play = {"hosts": "node1", "gather_facts": False, "roles": [{"role": "metal.nodenet.node", "when": age}]}
+    site.fleet.write("site.yml", [play])
+    subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", *options], cwd=site.folder, text=True,
+                   input="y\n" * 50, env={**os.environ, "ANSIBLE_LOCAL_TEMP": str(site.folder / "local")}, check=True)
+    assert site.hosts_with("10.244.1.5") == list(HOSTS)
