@@ -1743,3 +1743,9 @@ releases:
         name: run_code
         namespace: ''
     release_date: '2026-12-31'
+  0.7.0:
+    changes:
+      release_summary: A run writes what was reviewed, whichever way it is started.
+    fragments:
+      - 0.7.0.yml
+    release_date: '2026-12-31'
