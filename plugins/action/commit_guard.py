@@ -18,6 +18,7 @@ from ..plugin_utils.change.connection import failing_if_lost, reconnect
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.option_variables import rewrite_messages
+from ..plugin_utils.common.report.diff import without_hidden_diff
 from ..plugin_utils.common.settings import Variables, task_options
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
@@ -53,7 +54,7 @@ class ActionModule(ActionBase):
                 result = run_module()
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
-        return rewrite_messages(result, options.name_variables)
+        return without_hidden_diff(rewrite_messages(result, options.name_variables), self._task)
 
 
 def _user_and_host() -> str:

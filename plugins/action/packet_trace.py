@@ -10,6 +10,7 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.common.node.python import run_on_node
+from ..plugin_utils.common.report.diff import without_hidden_diff
 
 
 class ActionModule(ActionBase):
@@ -20,4 +21,4 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         super().run(tmp, task_vars)
-        return run_on_node(self, None, self._task.args, task_vars)
+        return without_hidden_diff(run_on_node(self, None, self._task.args, task_vars), self._task)

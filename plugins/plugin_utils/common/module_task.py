@@ -13,7 +13,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from .near_misses import refuse_near_misses
-from .report.diff import with_explained_diff
+from .report.diff import with_explained_diff, without_hidden_diff
 from .report.pending import note_recorded
 from .report.results import UNREACHABLE, Recorder, without_index
 from .settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
@@ -46,12 +46,12 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
 
     folder = variables.get("nodenet_results_dir")
     if not folder:
-        return with_explained_diff(without_index(run()))
+        return without_hidden_diff(with_explained_diff(without_index(run())), task)
     recorder = Recorder(str(folder), str(variables.raw["inventory_hostname"]), module)
     if not boolean(variables.get("nodenet_results_only"), strict=False):
         result = run()
         recorder.write(result)
-        return without_index(result)
+        return without_hidden_diff(without_index(result), task)
     try:
         result = run()
     except AnsibleConnectionFailure as error:

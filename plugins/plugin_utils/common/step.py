@@ -15,6 +15,7 @@ from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.stored.format import StateError
 from .node.time_limit import require_limit
 from .report import output
+from .report.diff import without_hidden_diff
 from .report.groups import ReportError
 from .settings import Variables
 from .task_result import keep_unmasked
@@ -48,7 +49,7 @@ class Step(ActionBase):
             raise AnsibleActionFail(str(error)) from None
         if output.printed_at_end:
             keep_unmasked(self._task, self.host, result)
-        return result
+        return without_hidden_diff(result, self._task)
 
     def step(self, *arguments: Any, **options: Any) -> dict[str, Any]:
         """Do the work. Each argument of the task is a keyword argument."""

@@ -1,12 +1,14 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Adds to the diff of a module what its lines do not show."""
+"""Adds to the diff of a module what its lines do not show, and hides the diff of a task with ``diff: false``."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
+
+from ansible import context
 
 from ....module_utils.messages import printable
 from ....module_utils.trace.compare.traffic import unfinished_of
@@ -14,6 +16,17 @@ from .changes import format_options
 
 #: The key of a result whose effects on connections a later summary shows.
 IS_SUMMARISED = "_nodenet_is_summarised"
+
+
+def without_hidden_diff(result: dict[str, Any], task: Any) -> dict[str, Any]:
+    """Return a result without its diff if the keyword ``diff`` of the task overrules ``--diff``.
+
+    With ``--diff``, Ansible prints the diff of every result, whatever the keyword says. Without that option, it
+    prints none for such a task, so the diff stays for users who register the result.
+    """
+    if context.CLIARGS.get("diff") and not task.diff:
+        return {key: value for key, value in result.items() if key != "diff"}
+    return result
 
 
 def with_explained_diff(result: dict[str, Any]) -> dict[str, Any]:
