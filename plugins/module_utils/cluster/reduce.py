@@ -17,6 +17,9 @@ from .lenient import mapping_in
 
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6
+#: The tenth byte of a gzip file names the operating system. Python's choice depends on its version and platform, but
+#: the hash of the file identifies the objects. Python 3.11 and 3.12 on Linux write this value.
+_GZIP_UNIX = b"\x03"
 #: Other networks also have a kind IPPool, in another API.
 _CALICO_KINDS = ("ClusterInformation", "FelixConfiguration", "IPPool")
 
@@ -50,7 +53,8 @@ def compress_items(items: list[Any]) -> bytes:
 def compress_document(document: dict[str, Any]) -> bytes:
     """Return the bytes of a cluster snapshot of any version."""
     text = json.dumps(document, separators=(",", ":"), sort_keys=True, allow_nan=False)
-    return gzip.compress(text.encode(), _GZIP_LEVEL, mtime=0)
+    data = gzip.compress(text.encode(), _GZIP_LEVEL, mtime=0)
+    return data[:9] + _GZIP_UNIX + data[10:]
 
 
 def is_proxy_config(item: Any) -> bool:
