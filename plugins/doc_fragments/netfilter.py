@@ -145,6 +145,9 @@ attributes:
       lines are included.
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 notes:
   - Null means that an option or a field is not set. The task fails before it writes if a null or an empty text, at any
     depth, replaces a value of the last run and so removes or changes a rule or lifts a restriction. To make such a

@@ -257,6 +257,9 @@ attributes:
     support: none
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 requirements:
   - the Python packages jmespath and netaddr on the controller
   - for O(api), the Python package kubernetes on the controller

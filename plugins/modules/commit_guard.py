@@ -89,6 +89,9 @@ attributes:
     details: For O(state=rolled_back).
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend. For rules in nftables, C(nft) instead

@@ -51,6 +51,9 @@ attributes:
     support: none
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: full
 """
 
 EXAMPLES = r"""

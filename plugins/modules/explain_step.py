@@ -84,6 +84,9 @@ attributes:
     support: none
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 """
 
 EXAMPLES = r"""

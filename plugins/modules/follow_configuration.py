@@ -22,6 +22,9 @@ attributes:
   diff_mode:
     description: Returns what has changed in diff mode.
     support: none
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 options:
   kubeconfig:
     description: The variable C(follow_kubeconfig) of the role.

@@ -28,6 +28,9 @@ attributes:
     support: full
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: full
 requirements:
   - C(iptables) and C(ipset) on the node. It needs no C(ipvsadm)
 """

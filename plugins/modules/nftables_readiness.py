@@ -43,6 +43,9 @@ attributes:
     support: none
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - C(iptables) 1.8.7 or later, on the node, in k3s, or in the container of kube-proxy or Felix

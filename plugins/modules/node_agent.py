@@ -58,6 +58,9 @@ attributes:
     support: none
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: none
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - root

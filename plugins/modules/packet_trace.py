@@ -87,6 +87,9 @@ attributes:
     support: none
   platform:
     platforms: linux
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: full
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - root on the node, and C(iptables) 1.8.7 or later, or C(nft) in nftables mode, unless O(saves) is set. The commands

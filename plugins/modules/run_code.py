@@ -25,6 +25,9 @@ attributes:
     support: full
   platform:
     platforms: posix
+  async:
+    description: Supports being used with the C(async) keyword.
+    support: full
 """
 
 EXAMPLES = r"""
