@@ -168,7 +168,8 @@ def _defaults(role: Path, options: dict[str, Any]) -> Iterator[tuple[Path, str]]
 
 def _wrong_defaults(role: Path, options: dict[str, Any]) -> Iterator[str]:
     defaults = yaml.safe_load((role / "defaults/main.yml").read_text(encoding="utf-8")) or {}
-    defaults = {name: False if value == "{{ false }}" else value for name, value in defaults.items()}
+    constants = {"{{ false }}": False, "{{ '' }}": ""}
+    defaults = {name: constants.get(str(value), value) for name, value in defaults.items()}
     documented = {name: option["default"] for name, option in options.items() if "default" in option}
     # a default that refers to another variable is described in the text of the option. For empty ones, see
     # _accepting_null

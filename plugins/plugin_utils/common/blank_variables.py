@@ -11,8 +11,7 @@ from typing import Any
 from ansible.module_utils.common.validation import check_type_list
 
 from ...module_utils.blanks import Blank, is_blank, leaves
-from .role_defaults import ROLE_DEFAULTS
-from .templating import file_of
+from .role_defaults import NODE_DEFAULTS, ROLE_DEFAULTS
 
 
 def blanks_in(option: str, spec: Mapping[str, Any], value: Any, names: Mapping[str, str]) -> Iterator[Blank]:
@@ -28,10 +27,13 @@ def blanks_in(option: str, spec: Mapping[str, Any], value: Any, names: Mapping[s
 
 
 def is_role_default(name: str, raw: Any) -> bool:
-    """Return whether a variable has the default of our roles. ``raw``: its value before templating."""
-    if name not in ROLE_DEFAULTS:
-        return False
-    return raw is ROLE_DEFAULTS[name] or file_of(raw).endswith("roles/node/defaults/main.yml")
+    """Return whether a variable has the default of our roles. ``raw``: its value before templating.
+
+    Where it matters who has set a value, the default of the role ``node`` is a template that no user would write.
+    """
+    if name in NODE_DEFAULTS:
+        return bool(raw == NODE_DEFAULTS[name])
+    return name in ROLE_DEFAULTS and raw is ROLE_DEFAULTS[name]
 
 
 def _is_written_by_kubernetes(value: Any, path: tuple[Any, ...]) -> bool:

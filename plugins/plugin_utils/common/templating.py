@@ -22,9 +22,7 @@ _Value = TypeVar("_Value")
 HAS_TRUST = hasattr(ansible.template, "trust_as_template")
 _expression = re.compile(r"\{\{(?!-)((?:(?!\{\{).)*)(?<!-)\}\}\s*", re.DOTALL).fullmatch
 
-if HAS_TRUST:
-    from ansible._internal._datatag._tags import Origin
-else:
+if not HAS_TRUST:
     from ansible.executor.task_executor import remove_omit
     from ansible.utils.unsafe_proxy import wrap_var
 
@@ -44,13 +42,6 @@ def as_template(value: Any) -> Any:
 def as_literal(value: Any) -> Any:
     """Return a value that a filter can return. With a timestamp of YAML in it, 2.18 would turn it all into one text."""
     return value if HAS_TRUST else json.loads(json.dumps(value, default=str))
-
-
-def file_of(value: Any) -> str:
-    """Return the file from which Ansible has read a text; empty if it has none."""
-    if HAS_TRUST:
-        return str(getattr(Origin.get_tag(value), "path", None) or "")
-    return str(getattr(value, "ansible_pos", ("",))[0] or "")
 
 
 def with_variables(templar: Any, values: dict[str, Any]) -> Any:

@@ -6,9 +6,10 @@ node_calico_nat: "{{ false }}"
 node_persistence: true
 node_remember: "{{ fleet_updates_stored | default(false) or node_persistence }}"
 node_cluster: []
-node_name: ""
+# This and node_zone are templates, so that the role can tell them from an empty text that the user has set.
+node_name: "{{ '' }}"
 node_labels: {}
-node_zone: ""
+node_zone: "{{ '' }}"
 node_addresses: []
 node_state: present
 node_state_dir: /var/lib/nodenet

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import subprocess
 import sys
 
@@ -16,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import prefix_of, role_variables
 from support.builders import endpoint_slice, service
 from support.calico import remove_link_local_addresses
-from support.fleet import TOP, Fleet, make_nodes
+from support.fleet import TOP, Fleet, cluster, make_nodes
 from support.list_options import LIST_OPTIONS, VALUES, is_refused
 from support.playbooks import PlaybookRun
 from support.user_repository import write_files
@@ -156,3 +157,18 @@ def test_a_variable_of_a_later_module_or_batch_stops_the_first_write(pair, versi
     run_with(version, pair, "metal.nodenet.apply", "-e", json.dumps({"nodenet_serial": 1})).failed(
         f"node2: {variable}: ", "No node was changed")
     assert ":KUBE-" not in json.dumps(pair.saves())
+
+
+@pytest.mark.parametrize("name", ["node_name", "node_zone"])
+def test_an_empty_text_of_the_user_is_a_lost_value_but_the_default_of_the_role_is_not(tmp_path, nft_node, name):
+    fleet = Fleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json", node_prerequisites=False,
+                  persistence_units="never")
+    content = cluster(["10.244.1.5", "10.244.2.5"], nodes=["node1", socket.gethostname().lower()])
+    for zone, endpoint in zip("ab", content["items"][3]["endpoints"], strict=True):
+        endpoint["hints"] = {"forZones": [{"name": zone}]}
+    fleet.write("cluster.json", content)
+    given = {"node_name": "node1", "node_zone": "a", "kube_nat_detect_local": {"mode": "node_cidr"}}
+    fleet.role("node", **given).ok()
+    fleet.role("node", **{**given, name: ""}).failed(name, "empty")
+    del given[name]
+    assert fleet.role("node", **given).ok().changed()

@@ -23,6 +23,12 @@ def private_names(path):
         yield from (name for name in names if re.match("_[a-zA-Z]", name))
 
 
+def test_no_plugin_imports_the_internal_package_of_ansible():
+    """If Ansible moved a name in it, the plugin would fail to load."""
+    assert [path for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
+            if "_internal" in private_names(path)] == []
+
+
 def test_each_private_name_is_listed():
     section = (TOP / "DESIGN-NOTES.md").read_text().partition("## Private names")[2].partition("\n## ")[0]
     used = {name for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
