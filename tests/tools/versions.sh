@@ -53,13 +53,14 @@ use_ansible() {
     ansible --version | sed -n 1p
 }
 
-# A change window, an audit, the roles, the time limit, and the selection by tags.
+# A change window, an audit, the roles, the time limit, the selection by tags, and the refusal when Ansible exits.
 test_short() (
     use_ansible "$1"
     cd "$top/tests/integration"
     pytest -q -m 'not slow' change/test_fleet_apply.py change/test_fleet_stuck.py change/test_playbook_tags.py \
         diagnose/test_fleet_verify.py write/test_roles.py
-    pytest -q -m slow change/test_masked_secrets.py
+    pytest -q -m slow change/test_masked_secrets.py \
+        change/test_role_review.py::test_a_last_batch_that_never_reaches_the_role_hides_no_loss
 )
 
 test_sanity() (
