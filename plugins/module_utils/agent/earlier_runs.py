@@ -20,6 +20,7 @@ from ..state_dir import APPLIED, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 from . import last_applied
 from .last_applied import Configuration
+from .last_input import forget_params
 from .result_cache import has_tables_of
 
 _RECORDS = ("explicit", "origins")
@@ -69,9 +70,7 @@ def write_option_records(module: str, records: Mapping[str, Any]) -> None:
     """Restore what :func:`read_option_records` has returned."""
     for kind in _RECORDS:
         write_runtime_file(f"{kind}-{module}", records.get(kind, {}))
-    # The values of the undone run are outdated. Its blanks were judged against the restored rules.
-    blanks = read_runtime_file(f"input-{module}").get("blanks")
-    write_runtime_file(f"input-{module}", {"blanks": blanks} if blanks else {})
+    forget_params(module)
 
 
 def _recorded(module: str) -> frozenset[str]:

@@ -1,16 +1,20 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""What the last run of a module was given, so that a plan can tell edits from drift."""
+"""Records and reads what the last run of a module was given. The record is in ``/run``, so a reboot removes it.
+
+With it, a plan tells edits from drift, and a run notices what its input has lost.
+"""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 
+from ..blanks import read_blanks
 from ..reconcile.states import ModuleOptions
-from ..runtime_files import read_runtime_file
+from ..runtime_files import read_runtime_file, write_runtime_file
 from ..state_dir import CACHE, StateDir
 from .last_applied import Configuration, cluster_copy
 
@@ -19,10 +23,64 @@ OBJECT_OPTIONS = ("cluster", "services", "endpoint_slices", "pools", "hosts", "m
                   "bgp_configuration", "addresses")
 
 
+class LastInput(NamedTuple):
+    """What the last run of a module was given."""
+
+    #: None for an option that it did not set. An option is missing if that is unknown.
+    params: Mapping[str, Any]
+    #: The options and variables that were blank as a whole. None if that is unknown.
+    blanks: Sequence[str] | None
+
+    def knows(self, option: str, inputs: Sequence[str]) -> bool:
+        """Return whether the value of an option is known, or at least its entries."""
+        return option in self.params or (option in inputs and inline_list(inputs) in self.params)
+
+
+def inline_list(inputs: Sequence[str]) -> str:
+    """Return the first of a module's ``INPUTS`` that has entries instead of a file."""
+    return next(name for name in inputs if name != "cluster")
+
+
+def read_last_input(module: str) -> LastInput:
+    """Return the input of the last run since the node has started. It has no ``params`` if they are unknown."""
+    record = read_runtime_file(_record_name(module))
+    params = record.get("params")
+    return LastInput(params if isinstance(params, dict) else {}, record.get("blanks"))
+
+
+def record_input(module: str, task: ModuleOptions, detected: ModuleOptions) -> None:
+    """Record the input of a run whose desired state the node now has. ``detected``: its options after the detection."""
+    if detected.state == "absent":
+        if not detected.families:
+            write_runtime_file(_record_name(module), {})
+        return
+    recorded = read_last_input(module)
+    params = dict(Configuration.of(module, task, ()).params or {})
+    if not task.exclusive:
+        # The node also has the entries and the settings of other tasks.
+        params = {**params, **recorded.params,
+                  **{name: value for name, value in params.items() if value is not None},
+                  **{name: getattr(detected, name) for name in task.INPUTS}}
+    if params["cluster"] and task.cluster_sha256:
+        params["cluster"] = cluster_copy(StateDir(task.state_dir), task.cluster_sha256)
+    blanks = [blank.name for blank in read_blanks(task.blanks) if not blank.is_nested]
+    if LastInput(params, blanks) != recorded:
+        write_runtime_file(_record_name(module), {"params": params, "blanks": blanks})
+
+
+def forget_params(module: str) -> None:
+    """Remove the options of a run that was rolled back. Its blanks stay: they were judged against the old rules."""
+    blanks = read_last_input(module).blanks
+    write_runtime_file(_record_name(module), {"blanks": blanks} if blanks else {})
+
+
+def _record_name(module: str) -> str:
+    return f"input-{module}"
+
+
 def recorded_params(module: str) -> Mapping[str, Any]:
     """Return the options that the last run since the node has started was given; none if they are unknown."""
-    params = read_runtime_file(f"input-{module}").get("params")
-    return params if isinstance(params, dict) else {}
+    return read_last_input(module).params
 
 
 def objects_of(task: ModuleOptions) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..blanks import Blank, is_blank, leaves, put_back, read_blanks, with_lost_items
 from ..messages import first_names, one_line
@@ -25,47 +25,13 @@ from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.differences import MISSING
 from ..reconcile.origin import Origin
 from ..reconcile.states import ModuleOptions
-from ..runtime_files import read_runtime_file, write_runtime_file
-from ..state_dir import StateDir
 from .entry_records import read_record
-from .last_applied import Configuration, cluster_copy
+from .last_applied import Configuration
+from .last_input import LastInput, inline_list, read_last_input
 
 #: How many blanks are tried alone, to name the one that has the effect. Each try computes all rules.
 _MOST_TRIES = 5
 _SHARED_CHAINS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
-
-
-class LastInput(NamedTuple):
-    """What the last run of a module was given."""
-
-    #: None for an option that it did not set. An option is missing if that is unknown.
-    params: Mapping[str, Any]
-    #: The options and variables that were blank as a whole. None if that is unknown.
-    blanks: Sequence[str] | None
-
-    def knows(self, option: str, inputs: Sequence[str]) -> bool:
-        """Return whether the value of an option is known, or at least its entries."""
-        return option in self.params or (option in inputs and _inline_list(inputs) in self.params)
-
-
-def record_input(module: str, task: ModuleOptions, detected: ModuleOptions) -> None:
-    """Record the input of a run whose desired state the node now has. ``detected``: its options after the detection."""
-    recorded = read_runtime_file(f"input-{module}")
-    if detected.state == "absent":
-        if recorded and not detected.families:
-            write_runtime_file(f"input-{module}", {})
-        return
-    params = dict(Configuration.of(module, task, ()).params or {})
-    if not task.exclusive:
-        # The node also has the entries and the settings of other tasks.
-        params = {**params, **recorded.get("params", {}),
-                  **{name: value for name, value in params.items() if value is not None},
-                  **{name: getattr(detected, name) for name in task.INPUTS}}
-    if params["cluster"] and task.cluster_sha256:
-        params["cluster"] = cluster_copy(StateDir(task.state_dir), task.cluster_sha256)
-    record = {"params": params, "blanks": [blank.name for blank in read_blanks(task.blanks) if not blank.is_nested]}
-    if record != recorded:
-        write_runtime_file(f"input-{module}", record)
 
 
 class BlankJudge:
@@ -93,9 +59,9 @@ class BlankJudge:
             self._judge_by_plan([blank for blank in blanks if not last.knows(blank.option, self._task.INPUTS)])
 
     def _last_input(self, stored: Configuration) -> LastInput:
-        record = read_runtime_file(f"input-{self._module.name}")
-        if isinstance(record.get("params"), dict):
-            return LastInput(record["params"], record.get("blanks"))
+        recorded = read_last_input(self._module.name)
+        if recorded.params:
+            return recorded
         params = {**(stored.params or read_record(self._module.name).get("params") or {}),
                   **self._earlier.origins.get("given", {})}
         # These sources also have detected values. The cluster may change those, but only a blank leads to the default.
@@ -105,7 +71,7 @@ class BlankJudge:
         if self._task.cluster:
             # They do not tell whether another file is a newer export, or comes from another variable.
             params["cluster"] = None
-        return LastInput(params, record.get("blanks"))
+        return LastInput(params, recorded.blanks)
 
     def _put_back(self, blanks: Sequence[Blank], last: LastInput) -> ModuleOptions:
         """Return the options of the task with the earlier values in place of these blanks."""
@@ -184,7 +150,7 @@ def _earlier_values(options: ModuleOptions, blank: Blank, params: Mapping[str, A
     earlier: Any = params.get(option)
     if option in inputs and option != "cluster" and earlier is None and (blank.is_nested or option not in params):
         # The node may know the entries of objects only as the items of the first inline list.
-        option, value = _inline_list(inputs), None
+        option, value = inline_list(inputs), None
         earlier = params.get(option)
     if is_blank(earlier):
         return {}
@@ -195,10 +161,6 @@ def _earlier_values(options: ModuleOptions, blank: Blank, params: Mapping[str, A
     if blank.is_part and value is not None:
         return {option: with_lost_items(value, earlier)}
     return {option: put_back(value, earlier, blank.path[1:])}
-
-
-def _inline_list(inputs: Sequence[str]) -> str:
-    return next(name for name in inputs if name != "cluster")
 
 
 def _example(lines: Counter[str]) -> str:

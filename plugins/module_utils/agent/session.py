@@ -31,9 +31,9 @@ from .entry_records import record_entries
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
-from .last_input import last_objects, objects_of, recorded_params
+from .last_input import last_objects, objects_of, record_input, recorded_params
 from .lock import locked
-from .lost_values import BlankJudge, record_input
+from .lost_values import BlankJudge
 from .option_changes import given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
 
