@@ -94,10 +94,20 @@ def objects_of(task: ModuleOptions) -> dict[str, Any]:
 def last_objects(task: ModuleOptions, recorded: Mapping[str, Any], stored: Configuration) -> dict[str, Any] | None:
     """Return the same for the last run; None if its objects are unknown."""
     params = recorded or stored.params
-    if not params or not task.exclusive:
-        return None
-    # Only a copy in the cache is certain to have its old content.
-    path = params.get("cluster")
-    if path and not (os.path.dirname(path) == StateDir(task.state_dir).file(CACHE) and os.path.exists(path)):
+    if not params or not task.exclusive or not _has_old_objects(task, params):
         return None
     return {name: params.get(name) for name in OBJECT_OPTIONS if name in task.table()}
+
+
+def other_readable_params(task: ModuleOptions, stored: Configuration) -> Mapping[str, Any]:
+    """Return the options of the last run whose objects can still be read; none if it had the task's cluster file."""
+    for params in (recorded_params(stored.module), stored.params):
+        if params and _has_old_objects(task, params):
+            return {} if task.cluster and params.get("cluster") == objects_of(task)["cluster"] else params
+    return {}
+
+
+def _has_old_objects(task: ModuleOptions, params: Mapping[str, Any]) -> bool:
+    """Return whether earlier options still give their objects. Of files, only a copy in the cache is certain to."""
+    path = params.get("cluster")
+    return not path or (os.path.dirname(path) == StateDir(task.state_dir).file(CACHE) and os.path.exists(path))

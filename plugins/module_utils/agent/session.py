@@ -6,14 +6,16 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from ..cluster.input import cluster_objects
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext, WriteNeeded
-from ..reconcile.dataplane import Dataplane
-from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.dataplane import Dataplane, DataplanePlan
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.flow_cleanup import is_interrupted
 from ..reconcile.result import RunResult
@@ -31,7 +33,7 @@ from .entry_records import record_entries
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
-from .last_input import last_objects, objects_of, record_input, recorded_params
+from .last_input import last_objects, objects_of, other_readable_params, record_input, recorded_params
 from .lock import locked
 from .lost_values import BlankJudge
 from .option_changes import given_changes, option_changes, with_observed
@@ -80,6 +82,8 @@ class _Session:
         self._stored = last_configuration(state_dir, module.name, self._is_guarded)
         #: Whether the run has another last-applied configuration. None until ``_commit`` has run.
         self._remembered: bool | None = None
+        #: The result of the module's ``input_check``. None until ``_build`` has run.
+        self._plan_check: PlanCheck | None = None
 
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
@@ -124,14 +128,24 @@ class _Session:
         # The plan for a shared table decides how much of it is read.
         if self._detection.table and self._module.absent_part is None:
             self._context.read_ahead(self._detection.table)
-        return run(self._context, self._build, self._before_write, self._commit)
+        return run(self._context, self._build, self._before_write, self._commit, self._check_plans)
 
     def _build(self) -> Dataplane:
         objects = self._detection.objects
+        if self._module.input_check:
+            warnings: list[str] = []
+            objects = cluster_objects(self._params, objects, warnings)
+            self._context.warnings += warnings
+            self._plan_check = self._module.input_check(self._params, objects, self._context,
+                                                        partial(other_readable_params, self._task, self._stored))
         if self._module.has_services and not self._params.review:
             # Services take much memory, which the rules can use again. A rare later step reads the file once more.
             self._detection = replace(self._detection, objects=None)
         return self._module.build(self._params, objects, self._context)
+
+    def _check_plans(self, plans: Sequence[DataplanePlan]) -> None:
+        if self._plan_check:
+            self._plan_check(plans)
 
     def _before_write(self) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""

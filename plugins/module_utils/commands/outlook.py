@@ -61,8 +61,8 @@ def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
     context = RunContext(options, definition.tables, whole.node)
     context.with_traffic = False
     session = run_entry_session if "exclusive" in options.table() else run_session
-    # A result for a state that the node does not have must not be cached.
-    return session(replace(definition, facts=None), options, context).plans, context
+    # A result for a state that the node does not have must not be cached. The module's own run checks the input.
+    return session(replace(definition, facts=None, input_check=None), options, context).plans, context
 
 
 def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> dict[str, Any]:

@@ -85,6 +85,10 @@ class WritableMode(ProxyMode, ABC, Generic[_Plan]):
         """Yield the names of the modes that have written the current service rules of a plan."""
 
     @abstractmethod
+    def service_rules_before(self, plan: _Plan) -> Iterator[str]:
+        """Yield current rules or map values of a plan: at least one for each service port, for ``service_of``."""
+
+    @abstractmethod
     def outlines(self, plan: _Plan, real: _Plan | None) -> Iterator[Outline]:
         """Yield the outline of each family. ``plan``: with placeholders for endpoints. ``real``: with the real ones."""
 

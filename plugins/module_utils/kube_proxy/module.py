@@ -41,6 +41,7 @@ from .objects.cluster import ZONE_LABEL, Cluster, Node, read_cluster
 from .options import PRIMARY, ProxyOptions
 from .other_proxies import other_proxies
 from .review.review import review_of, with_placeholders
+from .vanished_services import vanished_services_check
 
 TCP_BE_LIBERAL = "net/netfilter/nf_conntrack_tcp_be_liberal"
 _LOOPBACK = ("127.0.0.1", "::1")
@@ -255,4 +256,4 @@ def _mask(text: str) -> int:
 KUBE_NAT_CHAINS = ModuleDefinition(
     "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
     needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review, kept=_kept,
-    observed_changes=observed_changes)
+    observed_changes=observed_changes, input_check=vanished_services_check)

@@ -21,6 +21,10 @@ from .states import ModuleOptions
 
 #: The class with the options of one module.
 Params_co = TypeVar("Params_co", bound=ModuleOptions, covariant=True)
+#: Returns the options of the last run whose objects can still be read; none if there is no such run.
+LastParams = Callable[[], Mapping[str, Any]]
+#: Raises ``NetfilterError`` if a run must not carry out these plans.
+PlanCheck = Callable[[Sequence[DataplanePlan]], None]
 
 
 class EarlierRuns(NamedTuple):
@@ -109,6 +113,9 @@ class ModuleDefinition(Generic[Params_co]):
     #: Return old and new value of the options that the node itself shows to change, given parameters and plans.
     observed_changes: Callable[[Params_co, NodeState, Sequence[DataplanePlan]],
                                dict[str, tuple[Any, Any]]] = lambda _params, _node, _plans: {}
+    #: Return the check that stops a task whose input is incomplete; None if the input needs none. The second argument
+    #: has the objects in the cluster file. Audits, previews and the node agent make no such check.
+    input_check: Callable[[Params_co, Sequence[Any] | None, RunContext, LastParams], PlanCheck | None] | None = None
 
 
 def earlier_runs_on(module: str, node: NodeState) -> EarlierRuns:

@@ -11,6 +11,7 @@ from ..netfilter.kernel.repetition import renew_limit
 from ..netfilter.model import FAMILIES
 from .context import RunContext
 from .dataplane import Dataplane
+from .definition import PlanCheck
 from .reconcile import reconcile
 from .replacement import Replacement
 from .result import RunResult
@@ -18,10 +19,12 @@ from .result import RunResult
 
 def run(context: RunContext, build: Callable[[], Dataplane],
         before_write: Callable[[], None] = lambda: None,
-        after_write: Callable[[RunResult], None] = lambda _result: None) -> RunResult:
+        after_write: Callable[[RunResult], None] = lambda _result: None,
+        check_plans: PlanCheck = lambda _plans: None) -> RunResult:
     """Carry out any state in any dataplane. The warnings are in ``context``.
 
     ``build`` reads the module's input. See ``reconcile`` for ``before_write`` and ``after_write``.
+    ``check_plans`` is called before them, also in check mode.
 
     Raises ``NetfilterError``, and what ``build`` raises for invalid input.
     """
@@ -43,6 +46,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
         plans = [plan] if removal is None else [plan, removal]
+        check_plans(plans)
         result = reconcile(Replacement(plan, removal, context) if removal else plan, dataplane.other_programs, context,
                            before_write, lambda written: after_write(written._replace(plans=plans)))
         return result._replace(plans=plans)

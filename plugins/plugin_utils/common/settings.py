@@ -296,6 +296,9 @@ def _role_options(module: str, variables: Variables, is_node: bool,
             # Modules, guard and node agent share one state directory.
             names = [*(name for name in names if option != "state_dir" or name in variables.extra),
                      NODE_VARIABLES[option]]
+        if not without:
+            # An audit has no check for vanished Services, so it needs no switch.
+            names = _with_playbook_switch(names, variables)
         spec = ARGUMENTS[module]["argument_spec"][option]
         given = _option_value(names, variables, spec)
         if given.variable.endswith("_expect_plans"):
@@ -310,6 +313,13 @@ def _role_options(module: str, variables: Variables, is_node: bool,
     if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
         values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
     return Options(values, sources), blanks
+
+
+def _with_playbook_switch(names: list[str], variables: Variables) -> list[str]:
+    """Return the variables of an option. If ``nodenet_allow_empty`` is true, it replaces ``kube_nat_allow_empty``."""
+    if names == ["kube_nat_allow_empty"] and boolean(variables.read("nodenet_allow_empty"), strict=False):
+        return ["nodenet_allow_empty"]
+    return names
 
 
 def _blanks_of_variables(option: str, spec: Mapping[str, Any], given: _Given, variables: Variables) -> list[Blank]:

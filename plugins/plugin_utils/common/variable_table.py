@@ -127,7 +127,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "plan": "use only some objects: a dictionary with a JMESPath expression for each kind"},
         harmless=_GIVES_OBJECTS, may_be_empty=True),
     "nodenet_allow_empty": PlaybookVariable("bool", _READ_CLUSTER, {
-        "plan": "accept a cluster without services"},
+        "plan": "accept a cluster without services, or one from which default/kubernetes or all Services of "
+                "kube-system have vanished. If true, it also sets kube_nat_allow_empty, in the roles too"},
         _SNAPSHOT_OPTIONS["allow_empty"]["default"], harmless=_CHECKS_OBJECTS),
     "nodenet_max_service_loss_percent": PlaybookVariable("int", _READ_CLUSTER, {
         "plan": "fail if more than this percentage of the services has disappeared since the last plan or apply"},

@@ -50,6 +50,10 @@ argument_specs:
           - Accept input without any Service. By default, the module fails in this
             case, because the cause is usually a failed read, and the run would
             remove all services from the node.
+          - Also accept input from which the Service C(default/kubernetes), or all
+            Services of C(kube-system), have vanished. By default, the module fails
+            if the node's rules or its last run had them, also in check mode. The
+            cause is usually C(kubectl get) without C(-A).
         type: bool
         default: false
       kube_nat_allowed_external_ips:

@@ -75,6 +75,12 @@ class IptablesMode(WritableMode[IptablesPlan]):
             if "nat" in dump.tables and dump.tables["nat"].chains.get(SERVICES):
                 yield IPVS if IPVS_SIGN in dump.text else IPTABLES
 
+    def service_rules_before(self, plan: IptablesPlan) -> Iterator[str]:
+        # A service port without endpoints has its rule in the table filter.
+        for change in plan.changes:
+            for table in change.state.current.dump.tables.values():
+                yield from table.chains.get(SERVICES, ())
+
     def outlines(self, plan: IptablesPlan, real: IptablesPlan | None) -> Iterator[Outline]:
         return outlines(plan, real)
 

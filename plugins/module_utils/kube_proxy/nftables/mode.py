@@ -87,6 +87,11 @@ class NftablesMode(WritableMode["NftablesPlan"]):
         if any(table.before for table in plan.tables.values()):
             yield self.name
 
+    def service_rules_before(self, plan: NftablesPlan) -> Iterator[str]:
+        for table in filter(None, (change.before for change in plan.tables.values())):
+            for name in table.sets.keys() & {names.SERVICE_IPS, names.NO_ENDPOINT_SERVICES}:
+                yield from table.sets[name].elements.values()
+
     def outlines(self, plan: NftablesPlan, real: NftablesPlan | None) -> Iterator[Outline]:
         return outlines(plan, real)
 
