@@ -1,7 +1,8 @@
 ---
 # Undoes one run of apply.yml, confirmed or not. All nodes that it has changed return at once to their old
 # rules, with the endpoints of that time. If that would also undo later changes of a role or a task, it stops, unless
-# you name the run. See docs/runbook.md#roll-back-or-remove.
+# you name the run. After an apply that has failed before it armed a guard, it changes nothing.
+# See docs/runbook.md#roll-back-or-remove.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback
 #
@@ -33,6 +34,7 @@
     - name: Start the run
       nodenet_start:
       run_once: true
+      register: fleet_start
 
     - name: Read the runs of the node
       metal.nodenet.commit_guard:
@@ -47,6 +49,7 @@
         run: "{{ query('nodenet_variable', 'nodenet_rollback_run')[0] }}"
         dir: "{{ fleet_dir }}"
         status_variable: fleet_status
+        reading_began: "{{ fleet_start.time }}"
       run_once: true
       register: fleet_selection
 

@@ -17,30 +17,49 @@ class ActionModule(Step):
 
     ARGUMENTS = {"run": {"type": "str", "required": True}, "dir": {"type": "str", "required": True},
                  # The variable in which each host has the status from commit_guard.
-                 "status_variable": {"type": "str", "required": True}}
+                 "status_variable": {"type": "str", "required": True},
+                 # The time of the controller before it read the first status.
+                 "reading_began": {"type": "float", "required": True}}
 
     def step(self, **arguments: Any) -> dict[str, Any]:
         """Return ``choices``, with the run of each host, and ``notes`` for the end of the output."""
         value, hostvars = self.variables.get, self.variables.raw["hostvars"]
-        hosts, read = value("ansible_play_hosts_all"), value("ansible_play_hosts")
-        fleet = runs.FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read})
-        selected, notes = arguments["run"], []
+        hosts, read = set(value("ansible_play_hosts_all")), value("ansible_play_hosts")
+        left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
+        fleet = runs.FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
+                               arguments["reading_began"])
+        selected, folder = arguments["run"], arguments["dir"]
+        is_default, notes = selected == runs.NEWEST, []
         try:
-            if selected == runs.NEWEST:
-                left_out = set(value("groups")["all"]) - set(hosts) if value("ansible_limit") else set()
-                selected = fleet.newest(set(hosts) - set(read),
-                                        runs.last_run_on(arguments["dir"], left_out) if left_out else "")
+            if is_default:
+                selected = fleet.newest(hosts - set(read), runs.last_run_on(folder, left_out) if left_out else "")
                 notes.append(f"The newest run{' within --limit' if left_out else ''} is {fleet.describe(selected)}.")
             if arguments["run"] in (runs.NEWEST, runs.LAST_PER_NODE):
                 fleet.check_later_changes(selected)
             choices = fleet.choose(selected)
         except runs.SelectionError as error:
-            notes = [f"{error} No node was changed.", *_advice(fleet, selected, error)]
+            failures = _failure_after(fleet, error.run_id or selected, folder, hosts | left_out) if is_default else []
+            notes = [*failures, f"{error} No node was changed.", *_advice(fleet, selected, error)]
             return {"failed": True, "msg": "\n".join(notes), "notes": notes,
                     "outcomes": [[outcomes.NOT_REACHED, "", list(read)]]}
         if not any(choice.undo for choice in choices.values()):
             notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
+        elif is_default and (failures := _failure_after(fleet, selected, folder, hosts | left_out)):
+            choices = fleet.keep_all()
+            notes = [*failures, "There is nothing to roll back. No node was changed.",
+                     f"To undo the earlier {fleet.describe(selected)}:", f"  {rollback_command(selected)}"]
         return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "notes": notes}
+
+
+def _failure_after(fleet: runs.FleetRuns, run_id: str, folder: str, hosts: set[str]) -> list[str]:
+    """Return a line about the last failed attempt on these hosts if it came after a run; otherwise no line."""
+    attempts = {host: attempt for host, attempt in runs.failed_attempts(folder).items() if host in hosts}
+    if not attempts:
+        return []
+    last = max(attempts.values(), key=lambda attempt: attempt.time)
+    if not fleet.is_before(run_id, last, runs.last_run_on(folder, hosts)):
+        return []
+    return [last.describe([host for host, attempt in attempts.items() if attempt == last])]
 
 
 def _advice(fleet: runs.FleetRuns, selected: str, error: runs.SelectionError) -> list[str]:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -38,7 +39,7 @@ class ActionModule(Step):
     ARGUMENTS = {"run": {"type": "dict"}}
 
     def step(self, run: dict[str, Any] | None) -> dict[str, Any]:
-        """Return all hosts if this is the first batch. For apply, also return the snapshot and ``_OF_RUN``."""
+        """Return all hosts if this is the first batch, and the time; for apply, the snapshot and ``_OF_RUN``."""
         playbook = self.variables.raw[PLAYBOOK]
         if not run:
             check_variables(self.variables, self._task, self._loader, is_window=playbook == "apply",
@@ -47,7 +48,7 @@ class ActionModule(Step):
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
         result: dict[str, Any] = {"hosts": list(hosts) if hosts[0] in batch and not run else []}
         if playbook != "apply":
-            return result
+            return {**result, "time": time.time()}
         try:
             if not run:
                 refuse_preview(self.variables)

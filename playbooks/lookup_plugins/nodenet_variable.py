@@ -12,6 +12,7 @@ from ansible.errors import AnsibleActionFail, AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible_collections.metal.nodenet.plugins.filter.cluster_source import cluster_source
 from ansible_collections.metal.nodenet.plugins.filter.node_hosts import node_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import controller_directory
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import batch_sizes, planned_input
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import READS_THROUGH_PODS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.entry_lists import parts_of
@@ -58,12 +59,8 @@ def _batches(variables: Variables) -> list[int | str]:
     return batch_sizes(variables, _hosts(variables), "nodenet_serial" in variables.raw)
 
 
-def _directory(variables: Variables) -> str:
-    return _absolute(resolve(variables, "nodenet_dir") or f"{variables.get('inventory_dir') or '~'}/.nodenet")
-
-
 def _archive(variables: Variables) -> str:
-    return _absolute(resolve(variables, "nodenet_archive") or f"{_directory(variables)}/collected.tar.gz")
+    return _absolute(resolve(variables, "nodenet_archive") or f"{controller_directory(variables)}/collected.tar.gz")
 
 
 def _source(variables: Variables) -> dict[str, Any]:
@@ -72,7 +69,7 @@ def _source(variables: Variables) -> dict[str, Any]:
     return cluster_source({
         **{option: _given(variables, name) for option, name in _SOURCES.items()},
         "inventory": variables.get("nodenet_inventory_cluster"), "inventory_dir": variables.get("inventory_dir"),
-        "plan": planned_input(variables), "snapshots": f"{_directory(variables)}/snapshots",
+        "plan": planned_input(variables), "snapshots": f"{controller_directory(variables)}/snapshots",
         "groups": variables.raw["groups"] if may_guess else None})
 
 
@@ -85,5 +82,5 @@ def _has_own_input(variables: Variables) -> bool:
 
 
 #: The values that depend on the run.
-_COMPUTED = {"nodenet_hosts": _hosts, "nodenet_serial": _batches, "nodenet_dir": _directory,
+_COMPUTED = {"nodenet_hosts": _hosts, "nodenet_serial": _batches, "nodenet_dir": controller_directory,
              "nodenet_archive": _archive, "fleet_source": _source}

@@ -48,7 +48,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.drift impo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import save_last_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
+    FailedAttempt,
+    note_attempt,
+    save_last_run,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import WORKLOAD_FIELDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
@@ -60,7 +64,7 @@ from upgrade.record import record, stored_files
 FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
-    "guard/later.json": formats.LATER_CHANGES,
+    "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES}
@@ -94,6 +98,7 @@ def current_formats(folder):
     audit = Audit({"node1": Verdict("1.36", (stale,))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     save_last_run(str(folder / ".nodenet"), "run-3", "node1")
+    note_attempt(str(folder / ".nodenet"), ["node1"], FailedAttempt("apply", 1.5))
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
     for path in stored_files(folder).values():
         kind = next(one for pattern, one in FILES.items() if path.match(pattern))

@@ -86,6 +86,7 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
+FAILED_ATTEMPTS = Format("failed attempts")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
 #: Version 3 lists the tables that have native rules.
 #: Version 4 adds parts and fields as version 2 does, such as WireGuard peers and BGP sessions.

@@ -1,26 +1,37 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Names the runs of apply, and selects the one that the playbook rollback undoes."""
+"""Names the runs of apply, and selects the one that the playbook rollback undoes.
+
+The nodes know only the runs that have armed a guard. The controller notes the other failures as *failed attempts*, so
+that a rollback which answers one of them does not undo the good run before it.
+"""
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import secrets
 import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime, timezone
 from statistics import median_low
 from typing import Any, NamedTuple
 
+from ansible.errors import AnsibleError
+from ansible.utils.display import Display
+
 from ...module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BACK, format_time
 from ...module_utils.agent.commit_confirm.history import ARMED
 from ...module_utils.stored.format import StateError
-from ...module_utils.stored.formats import LAST_RUN
+from ...module_utils.stored.formats import FAILED_ATTEMPTS, LAST_RUN
 from ..common.files import write_private
 from ..common.report.host_ranges import compact_hosts
+from ..common.resolver import resolve
+from ..common.settings import Variables
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"
@@ -28,6 +39,7 @@ LAST_PER_NODE = "last_per_node"
 
 _ID_TIME = "%Y%m%dT%H%M%SZ"
 _LAST_RUN_FILE = "last-run.json"
+_ATTEMPTS_FILE = "failed-attempts.json"
 _LISTED_RUNS = 5
 
 Run = Mapping[str, Any]
@@ -58,6 +70,36 @@ class Choice(NamedTuple):
     details: str
 
 
+class FailedAttempt(NamedTuple):
+    """An apply that has not succeeded, or a run of the role that was refused."""
+
+    #: ``apply`` or ``role``.
+    started_by: str
+    #: Seconds since the epoch, by the controller's clock.
+    time: float
+
+    def describe(self, hosts: Sequence[str]) -> str:
+        """Return why a rollback has nothing to undo."""
+        place = f"on {compact_hosts(hosts)}, of {format_time(self.time)},"
+        if self.started_by == "role":
+            return f"The last run of the role {place} was refused."
+        return (f"The last apply {place} has failed or was interrupted before it armed a guard. What it has written "
+                "without a guard cannot be undone alone.")
+
+
+def controller_directory(variables: Variables) -> str:
+    """Return the absolute path of ``nodenet_dir``, or of its default. Raises ``AnsibleError``."""
+    return _absolute(resolve(variables, "nodenet_dir")) or _default_directory(variables)
+
+
+def _default_directory(variables: Variables) -> str:
+    return _absolute(f"{variables.get('inventory_dir') or '~'}/.nodenet")
+
+
+def _absolute(path: str) -> str:
+    return path and os.path.realpath(os.path.expanduser(path))
+
+
 def new_run_id() -> str:
     """Return an id that begins with the time of the controller."""
     return f"{datetime.now(timezone.utc):{_ID_TIME}}-{secrets.randbelow(10**6):06}"
@@ -84,10 +126,82 @@ def last_run_on(folder: str, hosts: Collection[str]) -> str:
         raise StateError(f"{path} is damaged: {error!r}. Remove it") from None
 
 
-class FleetRuns:
-    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host."""
+def note_refused_role(variables: Variables, hosts: Collection[str]) -> None:
+    """Note that a real run of the role was refused on these hosts. Does nothing in check mode, and never raises."""
+    if not variables.raw.get("ansible_check_mode"):
+        note_attempt(attempts_directory(variables, may_create_default=False), hosts, FailedAttempt("role", time.time()))
 
-    def __init__(self, gathered: Mapping[str, Mapping[str, Any]]) -> None:
+
+def attempts_directory(variables: Variables, may_create_default: bool) -> str:
+    """Return the directory in which a rollback looks for failed attempts; empty if there is none."""
+    # An invalid nodenet_dir may be the reason of the failure. A rollback that works is then started without it.
+    with suppress(AnsibleError, ValueError):
+        if given := _absolute(resolve(variables, "nodenet_dir")):
+            return given
+    with suppress(AnsibleError, ValueError):
+        default = _default_directory(variables)
+        if may_create_default or os.path.isdir(default):
+            return default
+    return ""
+
+
+def note_attempt(folder: str, hosts: Collection[str], attempt: FailedAttempt | None) -> None:
+    """Replace the failed attempt of these hosts, or remove it with None. Warns if that is not possible."""
+    if not folder or not hosts:
+        return
+    try:
+        os.makedirs(folder, mode=0o700, exist_ok=True)
+        lock = os.open(folder, os.O_RDONLY)
+        try:
+            # Each host of a role can be refused in its own process. NFS cannot lock a directory.
+            with suppress(OSError):
+                fcntl.flock(lock, fcntl.LOCK_EX)
+            _replace_attempts(folder, hosts, attempt)
+        finally:
+            os.close(lock)
+    except (OSError, StateError) as error:
+        Display().warning(f"nodenet_dir: the result of this run cannot be noted in {folder}: "
+                          f"{getattr(error, 'strerror', None) or error}. If it fails, a rollback must name its run in "
+                          "nodenet_rollback_run, or it may undo an earlier one")
+
+
+def _replace_attempts(folder: str, hosts: Collection[str], attempt: FailedAttempt | None) -> None:
+    path, attempts = os.path.join(folder, _ATTEMPTS_FILE), {}
+    FAILED_ATTEMPTS.check_replaceable(path)
+    # A damaged file is replaced.
+    with suppress(StateError):
+        attempts = failed_attempts(folder)
+    for host in hosts:
+        attempts.pop(host, None)
+        if attempt:
+            attempts[str(host)] = attempt
+    if attempts:
+        by_host = {host: noted._asdict() for host, noted in attempts.items()}
+        write_private(path, json.dumps(FAILED_ATTEMPTS.stamp({"hosts": by_host})).encode())
+    elif os.path.lexists(path):
+        os.unlink(path)
+
+
+def failed_attempts(folder: str) -> dict[str, FailedAttempt]:
+    """Return the last attempt of each host on which no apply has succeeded since. Raises ``StateError``."""
+    path = os.path.join(folder, _ATTEMPTS_FILE)
+    try:
+        with open(path, encoding="utf-8") as file:
+            by_host = FAILED_ATTEMPTS.read(json.load(file), path)["hosts"]
+        return {host: FailedAttempt(str(noted["started_by"]), float(noted["time"])) for host, noted in by_host.items()}
+    except (FileNotFoundError, NotADirectoryError):
+        return {}
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise StateError(f"{path} is damaged: {error!r}. Remove it, or name the run in nodenet_rollback_run") from None
+
+
+class FleetRuns:
+    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host.
+
+    ``reading_began``: the time of the controller before it read the first node. The default is now.
+    """
+
+    def __init__(self, gathered: Mapping[str, Mapping[str, Any]], reading_began: float | None = None) -> None:
         self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
         self._later_changes = {host: result["since_last_run"]["changes"] for host, result in gathered.items()}
         now, times = time.time(), defaultdict(list)
@@ -99,6 +213,9 @@ class FleetRuns:
         #: By run id: the time of the controller if the id has it, and that of the nodes.
         self._times = {run_id: (_time_in(run_id) or median_low(seen), median_low(seen))
                        for run_id, seen in times.items()}
+        #: By run id: the earliest and the latest time of this controller at which its first guard can have been armed.
+        self._first_guard = {run_id: (min(seen) - (now - (reading_began or now)), min(seen))
+                             for run_id, seen in times.items()}
 
     def describe(self, run_id: str) -> str:
         """Return the name and the time of a run."""
@@ -124,6 +241,18 @@ class FleetRuns:
         if elsewhere not in self._times and _time_in(elsewhere) >= int(self._times[newest][0]):
             raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
         return newest
+
+    def is_before(self, run_id: str, attempt: FailedAttempt, own_run_id: str = "") -> bool:
+        """Return whether a run began before a failed attempt. ``own_run_id``: the last run of this controller."""
+        if run_id not in self._times:
+            return False
+        # An id has whole seconds. That of the attempt itself is not before it.
+        by_id = _time_in(run_id) < int(attempt.time)
+        if run_id == own_run_id:
+            return by_id
+        # The clock of another controller can be wrong, so its id decides only what the nodes leave open.
+        earliest, latest = self._first_guard[run_id]
+        return latest < attempt.time or (earliest < attempt.time and by_id)
 
     def choose(self, selected: str) -> dict[str, Choice]:
         """Return what to do on each node to undo a run, or ``LAST_PER_NODE``. Raises ``SelectionError``."""
@@ -151,6 +280,10 @@ class FleetRuns:
             raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
                                  "nodes, leave these out with --limit.")
         return choices
+
+    def keep_all(self) -> dict[str, Choice]:
+        """Return the choices that change no node."""
+        return {host: Choice(False, "", self._describe_kept(runs)) for host, runs in self._runs.items()}
 
     def check_later_changes(self, selected: str) -> None:
         """Raise ``LaterChangesError`` if a run that the user has not named cannot be undone alone."""

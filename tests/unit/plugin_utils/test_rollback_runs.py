@@ -5,13 +5,21 @@
 
 from __future__ import annotations
 
+import time
+
 import pytest
+from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
     LAST_PER_NODE,
+    FailedAttempt,
     FleetRuns,
     LaterChangesError,
     SelectionError,
+    failed_attempts,
+    note_refused_role,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 
 FIRST, SECOND = "20261201T100000Z-000001", "20261202T100000Z-000002"
 
@@ -111,3 +119,42 @@ def test_a_change_that_the_rollback_keeps_does_not_stop_it(node1):
     runs = FleetRuns({"node1": node1, "node2": gathered([entry(SECOND)])})
     runs.check_later_changes(SECOND)
     assert runs.describe_later_changes(SECOND) == []
+
+
+@pytest.mark.parametrize(("age_by_id", "age_on_node", "is_own", "is_before"), [
+    (200, 190, False, True), (50, 40, False, False),
+    # The clock of the other controller is wrong.
+    (-3600, 190, False, True), (3600, 40, False, False),
+    # The nodes leave it open, because reading them took 30 seconds.
+    (120, 90, False, True), (95, 90, False, False),
+    # The clock of the node has jumped.
+    (200, 40, True, True), (50, 3600, True, False)])
+def test_wrong_clocks_do_not_move_a_run_past_a_failed_attempt(age_by_id, age_on_node, is_own, is_before):
+    now = time.time()
+    run_id = time.strftime("%Y%m%dT%H%M%SZ-000001", time.gmtime(now - age_by_id))
+    runs = FleetRuns({"node1": gathered([entry(run_id, since=5000 - age_on_node)], clock=5000)}, now - 30)
+    assert runs.is_before(run_id, FailedAttempt("apply", now - 100), run_id if is_own else "") == is_before
+
+
+def refuse_role(host, **values):
+    note_refused_role(Variables(values, Templar(loader=DataLoader(), variables=values)), [host])
+
+
+def test_a_refused_role_creates_only_a_directory_that_the_user_has_named(tmp_path):
+    default = tmp_path / ".nodenet"
+    refuse_role("node1", inventory_dir=str(tmp_path))
+    refuse_role("node1", nodenet_dir=str(default), ansible_check_mode=True)
+    assert not default.exists()
+    refuse_role("node1", nodenet_dir=str(default))
+    refuse_role("node2", inventory_dir=str(tmp_path))
+    assert {host: attempt.started_by for host, attempt in failed_attempts(str(default)).items()} == {
+        "node1": "role", "node2": "role"}
+
+
+@pytest.mark.parametrize(("content", "is_replaced"), [("[", True), ('{"hosts": 1}', True), ('{"version": 99}', False)])
+def test_a_refused_role_never_raises(tmp_path, content, is_replaced):
+    path = tmp_path / "failed-attempts.json"
+    path.write_text(content)
+    for folder in (str(tmp_path), str(path), ["a", "b"]):
+        refuse_role("node1", nodenet_dir=folder, inventory_dir=str(tmp_path))
+    assert (path.read_text() != content) == is_replaced
