@@ -98,17 +98,51 @@ jobs:
           fi
           before=${NODENET_BEFORE_PUSH:-${CI_COMMIT_BEFORE_SHA:-}}
           before=$(git rev-parse --quiet --verify "$before^{commit}" 2>/dev/null) || before=HEAD^
-          python3 - "$before..HEAD" >"$secrets/accept.yml" <<'EOF'
+          cat >"$secrets/accept.py" <<'EOF'
           import json, re, subprocess, sys
 
           # The trailers Accept-Loss of these commits name the losses that are intended. They stay text.
           log = subprocess.run(["git", "log", "--format=%B", sys.argv[1], "--"], capture_output=True).stdout
-          trailers = re.findall(r"(?im)^Accept-Loss:(.*)$", log.decode(errors="replace"))
-          subjects = [text.strip() for trailer in trailers for text in trailer.split(",") if text.strip()]
-          entries = ", ".join("!unsafe " + json.dumps(subject) for subject in subjects)
-          print("nodenet_accept: [" + entries + "]" if subjects else "{}")
+          trailers = re.findall(r"(?im)^[ \t]*Accept-Loss:(.*)$", log.decode(errors="replace"))
+          names = [text.strip() for trailer in trailers for text in trailer.split(",") if text.strip()]
+          if sys.argv[2:]:
+              head, earlier = (json.load(open(path))["verdict"] for path in sys.argv[2:])
+              subjects = {name: name.partition("@")[0] for name in head["accept"] + earlier["accept"]}
+              rulings = {(harm["subject"], harm["ruling"]) for harm in head["harms"]}
+              accepted = {subject for subject, _ in rulings if (subject, "refused") not in rulings}
+              refused = {subjects[name] for name in head["accept"]} - accepted
+              older = [name for name in earlier["accept"] if subjects[name] in refused]
+              if not older:
+                  sys.exit("The commit before this push has none of the refused losses.")
+              print("Planning again. The commit before this push already has these losses:", *older,
+                    "If one matches no loss, the push has replaced it by another.", sep="\n", file=sys.stderr)
+              # This list replaces nodenet_accept of the inventory, so it repeats what that has accepted.
+              names += older + [name for name in head["accept"] if subjects[name] in accepted]
+          entries = ", ".join("!unsafe " + json.dumps(name) for name in names)
+          print("nodenet_accept: [" + entries + "]" if names else "{}")
           EOF
-          ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports -e "@$secrets/accept.yml"
+          plan() { ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports -e "@$secrets/accept.yml"; }
+          rm -f nodenet-reports/plan.json
+          python3 "$secrets/accept.py" "$before..HEAD" >"$secrets/accept.yml"
+          if ! plan; then
+            # The job refuses only the losses that the push adds. Others wait for the change window.
+            python3 -c 'import json, sys; sys.exit(not json.load(sys.stdin)["verdict"]["refused"])' \
+              2>/dev/null <nodenet-reports/plan.json || exit 1
+            echo "Planning the commit before this push, to see which of these losses are new."
+            (
+              git clone --quiet --shared --no-checkout . "$secrets/earlier" && cd "$secrets/earlier" &&
+                git checkout --quiet --detach "$before" &&
+                ansible-playbook metal.nodenet.plan -e "nodenet_dir='$secrets/reports'"
+            ) >"$secrets/earlier.log" 2>&1 || true
+            if [ ! -f "$secrets/reports/plan.json" ]; then
+              tail -n 20 "$secrets/earlier.log"
+              echo "The commit before this push cannot be planned, so all losses count as new."
+              exit 1
+            fi
+            python3 "$secrets/accept.py" "$before..HEAD" nodenet-reports/plan.json "$secrets/reports/plan.json" \
+              >"$secrets/accept.yml" || exit 1
+            plan
+          fi
       - name: Show the plan in the summary
         if: always()
         run: |

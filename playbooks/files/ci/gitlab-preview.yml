@@ -68,7 +68,7 @@ nodenet-preview:
 
       # The trailers Accept-Loss of these commits name the losses that are intended. They stay text.
       log = subprocess.run(["git", "log", "--format=%B", sys.argv[1], "--"], capture_output=True).stdout
-      trailers = re.findall(r"(?im)^Accept-Loss:(.*)$", log.decode(errors="replace"))
+      trailers = re.findall(r"(?im)^[ \t]*Accept-Loss:(.*)$", log.decode(errors="replace"))
       subjects = [text.strip() for trailer in trailers for text in trailer.split(",") if text.strip()]
       entries = ", ".join("!unsafe " + json.dumps(subject) for subject in subjects)
       print("nodenet_accept: [" + entries + "]" if subjects else "{}")
