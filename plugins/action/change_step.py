@@ -9,6 +9,7 @@ from typing import Any
 
 from ..modules.change_step import DOCUMENTATION
 from ..plugin_utils.change.role_review import HostReview
+from ..plugin_utils.change.runs import noting_failure
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variable_checks import check_variables
@@ -25,10 +26,7 @@ class ActionModule(Step):
             check_variables(self.variables, self._task, self._loader)
             return {}
         review = HostReview(self, self.variables)
-        if step == "look":
-            return review.look()
-        if step == "join_modules":
-            return review.join_modules()
-        if step == "summarise":
-            return review.summarise()
-        raise ValueError(f"step: {step!r} is not check_variables, look, join_modules or summarise")
+        steps = {"look": review.look, "join_modules": review.join_modules, "summarise": review.summarise}
+        if step not in steps:
+            raise ValueError(f"step: {step!r} is not check_variables, look, join_modules or summarise")
+        return noting_failure(self.variables, steps[step])

@@ -13,6 +13,7 @@ from ansible.utils.display import Display
 
 from ..plugin_utils.change.loop_items import replaced_items
 from ..plugin_utils.change.role_task import run_role_task
+from ..plugin_utils.change.runs import noting_failure
 from ..plugin_utils.common.access import NOT_THROUGH_PODS, wants_pod
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
@@ -34,7 +35,7 @@ class ActionModule(ActionBase):
         if variables.get("nodenet_role_options"):
             self.choose_connection(variables, task_vars)
             super().run(None, task_vars)
-            return run_role_task(self, variables)
+            return noting_failure(variables, lambda: run_role_task(self, variables))
 
         def run_module(options: Options) -> dict[str, Any]:
             self.choose_connection(variables, task_vars)

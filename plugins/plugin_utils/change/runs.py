@@ -15,7 +15,7 @@ import os
 import secrets
 import time
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timezone
 from statistics import median_low
@@ -82,7 +82,7 @@ class FailedAttempt(NamedTuple):
         """Return why a rollback has nothing to undo."""
         place = f"on {compact_hosts(hosts)}, of {format_time(self.time)},"
         if self.started_by == "role":
-            return f"The last run of the role {place} was refused."
+            return f"The last run of the role {place} was refused or has failed."
         return (f"The last apply {place} has failed or was interrupted before it armed a guard. What it has written "
                 "without a guard cannot be undone alone.")
 
@@ -126,10 +126,16 @@ def last_run_on(folder: str, hosts: Collection[str]) -> str:
         raise StateError(f"{path} is damaged: {error!r}. Remove it") from None
 
 
-def note_refused_role(variables: Variables, hosts: Collection[str]) -> None:
-    """Note that a real run of the role was refused on these hosts. Does nothing in check mode, and never raises."""
-    if not variables.raw.get("ansible_check_mode"):
-        note_attempt(attempts_directory(variables, may_create_default=False), hosts, FailedAttempt("role", time.time()))
+def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    """Return the result of a role's task. If it fails or has a refusal in a real run, note a failed attempt."""
+    result: dict[str, Any] = {"failed": True}
+    try:
+        result = run_task()
+        return result
+    finally:
+        if (result.get("failed") or result.get("refusal")) and not variables.raw.get("ansible_check_mode"):
+            note_attempt(attempts_directory(variables, may_create_default=False),
+                         [str(variables.raw["inventory_hostname"])], FailedAttempt("role", time.time()))
 
 
 def attempts_directory(variables: Variables, may_create_default: bool) -> str:

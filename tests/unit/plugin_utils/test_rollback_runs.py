@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
     LaterChangesError,
     SelectionError,
     failed_attempts,
-    note_refused_role,
+    noting_failure,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 
@@ -137,7 +137,8 @@ def test_wrong_clocks_do_not_move_a_run_past_a_failed_attempt(age_by_id, age_on_
 
 
 def refuse_role(host, **values):
-    note_refused_role(Variables(values, Templar(loader=DataLoader(), variables=values)), [host])
+    values = {**values, "inventory_hostname": host}
+    noting_failure(Variables(values, Templar(loader=DataLoader(), variables=values)), lambda: {"refusal": "no"})
 
 
 def test_a_refused_role_creates_only_a_directory_that_the_user_has_named(tmp_path):
