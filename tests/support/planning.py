@@ -23,7 +23,7 @@ class ForkedModules(NodeModules):
     """The modules on a node. ``options``: those of each module."""
 
     def __init__(self, node, options):
-        self._node, self._host, self.sent, self.commands = node, node.name, options, []
+        self._node, self.host, self.sent, self.commands = node, node.name, options, []
 
     def command(self, name, arguments):
         self.commands.append(name)

@@ -40,7 +40,7 @@ _REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
 _OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on"]
 _ONLY_OF_PLAYBOOKS = ("nodenet_strict", "nodenet_probes", "nodenet_probe_tasks", "nodenet_commit_confirm",
                       "nodenet_serial", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
-                      "nodenet_node_networks")
+                      "nodenet_node_networks", "nodenet_planned_input")
 #: They select the steps, and null would count as false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
 #: A variable that uses one of these has a value only after that module has run.

@@ -221,7 +221,6 @@ PROTECTIONS = [
     a_host_that_the_plan_lacks_stops_all, the_variables_are_evaluated_once, another_effect_is_refused_before_any_write,
     a_variable_of_the_gate_is_checked, an_export_of_one_namespace_fails, a_review_that_fails_leaves_no_older_one,
     a_rollback_after_a_refusal_changes_nothing]
-FAST = [(a_pinned_run_writes_only_the_plan, "role"), (a_loss_on_the_last_host_stops_the_first, "free")]
 
 
 @pytest.fixture
@@ -230,10 +229,19 @@ def make_site(tmp_path):
         yield lambda way: Site(stack, tmp_path, way)
 
 
-@pytest.mark.parametrize(("protection", "way"), [
-    pytest.param(protection, way, id=f"{protection.__name__}-{way}",
-                 marks=() if (protection, way) in FAST else pytest.mark.slow)
-    for protection in PROTECTIONS for way in WAYS])
+@pytest.mark.guarantee(8)
+def test_no_host_writes_after_a_refusal(make_site):
+    a_loss_on_the_last_host_stops_the_first(make_site("free"))
+
+
+@pytest.mark.guarantee(9)
+def test_the_role_writes_only_its_plan(make_site):
+    a_pinned_run_writes_only_the_plan(make_site("role"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("protection", PROTECTIONS)
 def test_a_protection_holds_in_each_way(make_site, protection, way):
     protection(make_site(way))
 
