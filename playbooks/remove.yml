@@ -23,6 +23,11 @@
     - name: Gather facts if a variable uses them
       ansible.builtin.import_tasks: tasks/gather_facts.yml
 
+    - name: Check the variables
+      metal.nodenet.change_step:
+        step: check_variables
+      run_once: true
+
     - name: Judge the removal on all nodes, if their variables refuse losses
       become: true
       ansible.builtin.import_role:

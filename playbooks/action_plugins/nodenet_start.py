@@ -41,7 +41,8 @@ class ActionModule(Step):
     def step(self, run: dict[str, Any] | None) -> dict[str, Any]:
         """Return all hosts if this is the first batch, and the time; for apply, the snapshot and ``_OF_RUN``."""
         playbook = self.variables.raw[PLAYBOOK]
-        if not run:
+        # The first play of remove has done this, before it has read the nodes.
+        if not run and playbook != "remove":
             check_variables(self.variables, self._task, self._loader, is_window=playbook == "apply",
                             only=OF_ROLLBACK if playbook == "rollback" else None)
         batch, hosts = self.variables.get("ansible_play_batch"), self.variables.get("ansible_play_hosts_all")

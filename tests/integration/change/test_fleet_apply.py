@@ -261,9 +261,9 @@ def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None
     fleet.playbook("apply").ok()
     fleet.write("cluster.json", cluster([]))
     before = fleet.saves()
-    # A plan shows the effects that apply refuses.
-    assert "no endpoints are left" in fleet.playbook("plan", nodenet_refuse=["rejected"]).ok().stdout
-    fleet.playbook("apply", nodenet_refuse=["rejected"]).failed("this option refuses (rejected 1)")
+    refusal = "default/web0:http has the effect rejected"
+    fleet.playbook("plan", nodenet_refuse=["rejected"]).failed("no endpoints are left", refusal)
+    fleet.playbook("apply", nodenet_refuse=["rejected"]).failed(refusal)
     assert fleet.saves() == before
     fleet.playbook("apply", nodenet_refuse=["unmasqueraded"]).ok()
 
@@ -276,8 +276,8 @@ def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, na
     fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, node_persistence=False,
                         node_verifyy=True, kube_nat_state_dir=str(fleet.folder / "other"), **{name: ["rejected"]})
     before = fleet.saves()
-    fleet.playbook("apply").failed(f"{name}: the plan has effects", "Did you mean node_verify?",
-                                   "Set node_state_dir instead", "2 nodes: 1 failed, 1 not reached")
+    fleet.playbook("apply").failed("has the effect rejected", "Did you mean node_verify?",
+                                   "Set node_state_dir instead", "2 nodes: 2 refused")
     assert fleet.saves() == before
 
 

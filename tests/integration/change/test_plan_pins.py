@@ -88,7 +88,7 @@ def test_harmless_variables_and_more_protection_are_accepted(window):
 def test_a_changed_object_is_named(window):
     window.write("other/cluster.json", cluster(["10.244.1.5"], services=2))
     window.playbook("apply", **PLAN, nodenet_cluster_file="other/cluster.json").failed(
-        "The input has changed since the plan: Service default/web1 is new", "Run metal.nodenet.plan again")
+        "The input has changed since the plan: Service default/web1 is new", "Make a new plan")
 
 
 @pytest.mark.slow

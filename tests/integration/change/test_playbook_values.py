@@ -22,7 +22,7 @@ CASES = {
     "explain": (DEADLINE, "Look up the source and the destination"),
     "merge_reports": ({"nodenet_fail_on": ["brokn"]}, "Merge the results"),
     **dict.fromkeys(("prepare", "ipvs_cleanup", "follow"), (TIMEOUT, "Check the variables")),
-    "remove": (TIMEOUT, "Start the batch"), "rollback": (TIMEOUT, "Start the run"),
+    "remove": (TIMEOUT, "Check the variables"), "rollback": (TIMEOUT, "Start the run"),
     "molecule_init": ({"nodenet_refuse": ["loss"]}, "Add the files")}
 BEFORE_THE_CHECK = {"Look for variables that use facts", "Gather facts", "Remove the report of the last run"}
 

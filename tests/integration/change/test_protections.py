@@ -30,7 +30,7 @@ class Site:
         self.fleet = Fleet(folder, {name: stack.enter_context(node()) for name in HOSTS})
         for number, host in enumerate(self.fleet.nodes.values(), 11):
             host.add_interface("eth0", [f"192.0.2.{number}/24", f"2001:db8::{number}/64"])
-            host.add_interface("eth1", [f"203.0.113.{number}/24"])
+            host.add_interface("eth1", [f"203.0.113.{number}/24", f"2001:db8:1::{number}/64"])
         play = {"hosts": "nodes", "gather_facts": False}
         role = {**play, "roles": ["metal.nodenet.node"]}
         review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
