@@ -11,9 +11,8 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import note_guard
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import (
-    check_node,
+    check_and_approve,
     demands_of_check,
-    judge_alone,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules, failure_of, task_result
@@ -47,8 +46,7 @@ class ActionModule(Step):
         return NodeModules(self, self.variables, arguments["cluster"]).look(demands_of_check(window))
 
     def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
-        plan, failure = check_node(modules, window)
-        failure = failure or judge_alone(modules, window, plan)
+        plan, failure = check_and_approve(modules, window)
         record, results = modules.record, plan.results
         changes = [name for name, result in results.items() if result.get("changed")]
         # The rules may be right only until the guard of another run expires. Arming finds that guard, too.

@@ -33,6 +33,12 @@ from ..plugin_utils.common.variable_values import check_defined, check_node_valu
 _OF_KUBE_NAT = ("kube_nat_layout", "kube_nat_mode", "kube_nat_nodeport_addresses", "kube_nat_localhost_nodeports")
 
 
+def _is_switched_off(variables: Variables, stage: str | None) -> bool:
+    """Return whether the task is a step of the role ``node``, whose variables leave it out. Raises ``ValueError``."""
+    is_of_node = stage in (BEFORE_RULES, AFTER_RULES) and "node_state" in variables.raw
+    return is_of_node and not needs_prerequisites(variables)
+
+
 def _check_variables(variables: Variables, stage: str | None) -> None:
     """Raise ``ValueError`` or ``AnsibleActionFail``. This is the first task of the role ``node`` that writes."""
     refuse_near_misses(variables)
@@ -56,7 +62,7 @@ class ActionModule(ActionBase):
         settings, host = Variables.of_task(self, variables), variables["inventory_hostname"]
         stage, is_check = self._task.args.get("stage"), bool(self._task.check_mode)
         try:
-            if stage in (BEFORE_RULES, AFTER_RULES) and "node_state" in variables and not needs_prerequisites(settings):
+            if _is_switched_off(settings, stage):
                 return {"changed": False, **shown_as_skipped()}
             _check_variables(settings, stage)
         except ValueError as error:

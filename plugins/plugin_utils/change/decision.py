@@ -80,15 +80,17 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
     return plan, _refused(window.loss_problem(modules.host, plan.results, node_traffic(*plan)))
 
 
-def judge_alone(modules: NodeModules, window: Window, plan: NodePlan) -> dict[str, Any] | None:
-    """Approve the changes of one node just before its batch is written, or return the result of a failed task."""
-    if plan.changes_rules and modules.gate.refused:
+def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, dict[str, Any] | None]:
+    """Like :func:`check_node`, for a node whose batch begins. Judge it alone, and approve it unless it is refused."""
+    plan, failure = check_node(modules, window)
+    if not failure and plan.changes_rules and modules.gate.refused:
         evidence = plan.evidence(modules.gate, window.shown_losses(modules.host))
         verdict = judge({modules.host: evidence}, taken_over=TAKEN_OVER.all())
         if verdict.refused:
-            return _refused(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
-    modules.record.approved = modules.record.judged
-    return None
+            failure = _refused(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
+    if not failure:
+        modules.record.approved = modules.record.judged
+    return plan, failure
 
 
 def _refused(problem: str) -> dict[str, Any] | None:

@@ -85,13 +85,14 @@ class HostReview:
     def _look(self, role: RoleSteps) -> dict[str, Any]:
         record = self._record
         has_modules = bool(role.names()) or not record.are_steps_known
+        if has_modules or record.steps:
+            # In check mode, the remaining hosts would replace the refused review with one that lacks the loss.
+            finish_earlier_reviews(str(self._play._uuid))
+            stop_if_refused(self._host)
         if has_modules:
             if role.report_folder:
                 remove_review(role.report_folder, role.name)
             check_gate_values(role.variables)
-        if record.steps and not self._is_check:
-            finish_earlier_reviews(str(self._play._uuid))
-            stop_if_refused(self._host)
         role.look_at_steps(role.demands(is_look=True), self._is_check)
         changing = [name for name in role.names()
                     if name not in record.results or record.results[name].result.get("changed")]
@@ -99,11 +100,16 @@ class HostReview:
             warn_about_window_variables(role.variables, has_changes=bool(changing))
         if self._is_check:
             return role.with_ansible_fields({"is_check": True})
+        changes_under_gate = bool(changing and role.gate.refused)
+        return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
+
+    def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:
+        """Return the result of a real run's look. ``judges``: whether the host needs a verdict before it writes."""
+        record = self._record
         for step, known in record.results.items():
             if known.result.get(LOST_VALUE):
                 return {"failed": True, "msg": f"{step}: {error_of(known.result)}"}
         marker = PlayReview(record.review).marker
-        judges = (bool(changing) and bool(role.gate.refused)) or (has_modules and role.is_pinned)
         if judges:
             marker.touch()
             if reason := self._reason_for_parts():
