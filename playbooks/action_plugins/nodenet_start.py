@@ -85,8 +85,8 @@ class ActionModule(Step):
 
     def _input(self, window: Window) -> dict[str, Any]:
         snapshot = self._snapshot(window)
-        problem = window.plan and window.plan.input_problem(snapshot)
-        if problem:
+        plan, hosts = window.plan, self.variables.get("ansible_play_hosts_all")
+        if plan and not all(map(plan.is_followed, hosts)) and (problem := plan.input_problem(snapshot)):
             raise ValueError(problem)
         return snapshot
 

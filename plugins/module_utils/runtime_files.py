@@ -24,6 +24,8 @@ from .stored.formats import RUNTIME_RECORD
 
 #: The status of the program that follows the cluster.
 FOLLOW_STATUS = "follow-status"
+#: When that program has last ended in order.
+FOLLOW_STOPPED = "follow-stopped"
 
 _FOLDER = "/run/nodenet"
 #: Returns a number that identifies a network namespace until the next reboot (since Linux 5.14).
@@ -46,9 +48,9 @@ def write_runtime_file(name: str, content: Mapping[str, Any]) -> None:
     with contextlib.suppress(OSError, StateError):
         if content:
             os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
-            write_atomically(_path(name), json.dumps(RUNTIME_RECORD.stamp(content)).encode())
+            write_atomically(runtime_path(name), json.dumps(RUNTIME_RECORD.stamp(content)).encode())
         else:
-            os.unlink(_path(name))
+            os.unlink(runtime_path(name))
 
 
 @contextlib.contextmanager
@@ -56,7 +58,7 @@ def running(name: str) -> Iterator[None]:
     """Show to :func:`is_running` that a program runs. Raises ``StateError`` if another instance of it does."""
     try:
         os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
-        handle = os.open(_path(name), os.O_RDONLY | os.O_CREAT, 0o600)
+        handle = os.open(runtime_path(name), os.O_RDONLY | os.O_CREAT, 0o600)
     except OSError as error:
         raise StateError(f"{_FOLDER} cannot be written: {error.strerror}") from None
     try:
@@ -76,7 +78,7 @@ def one_at_a_time(name: str, seconds: float) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         with contextlib.suppress(OSError):
             os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
-            handle = os.open(_path(f"lock-{name}"), os.O_RDONLY | os.O_CREAT, 0o600)
+            handle = os.open(runtime_path(f"lock-{name}"), os.O_RDONLY | os.O_CREAT, 0o600)
             stack.callback(os.close, handle)
             while not try_to_lock(handle):
                 if time.monotonic() >= deadline:
@@ -85,10 +87,15 @@ def one_at_a_time(name: str, seconds: float) -> Iterator[None]:
         yield
 
 
+def has_run(name: str) -> bool:
+    """Return whether a program has used :func:`running` since the node has started."""
+    return os.path.exists(runtime_path(name))
+
+
 def is_running(name: str) -> bool:
     """Return whether a program is between begin and end of :func:`running`."""
     try:
-        handle = os.open(_path(name), os.O_RDONLY)
+        handle = os.open(runtime_path(name), os.O_RDONLY)
     except OSError:
         return False
     try:
@@ -109,16 +116,17 @@ def _lock(handle: int, name: str) -> None:
         if is_running(name):
             raise StateError(f"{name} is already running in this network namespace")
         time.sleep(_RETRY_SECONDS)
-    raise StateError(f"{_path(name)} cannot be locked. Stop the process that has this file open")
+    raise StateError(f"{runtime_path(name)} cannot be locked. Stop the process that has this file open")
 
 
 def _path_to_read(name: str) -> str:
     """Return the path of a file. A process in a pod reads that of its node, unless it has written its own."""
-    path = _path(name)
+    path = runtime_path(name)
     return path if os.path.exists(path) else node_path(path)
 
 
-def _path(name: str) -> str:
+def runtime_path(name: str) -> str:
+    """Return the path of a file for this network namespace."""
     try:
         with socket.socket() as one:
             namespace = int.from_bytes(one.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8), "little")

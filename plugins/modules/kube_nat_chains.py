@@ -376,6 +376,12 @@ is_node:
   description: Always V(false). The host gets rules all the same, as a node without pods.
   returned: if O(cluster) has Nodes, and none of them is this host
   type: bool
+followed:
+  description:
+    - True if the run has used the objects of C(nodenet-follow) instead of O(cluster), and changes only options.
+  returned: on a node on which the role C(metal.nodenet.follow) keeps the rules of this module up to date
+  type: bool
+  version_added: 0.7.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)

@@ -43,22 +43,25 @@ class LockedError(StateError):
 
 
 @contextlib.contextmanager
-def locked(state_dir: StateDir, holder: str, wait: float = WAIT,
-           while_waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
+def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
+           while_waiting: Callable[[], None] = lambda: None) -> Iterator[int]:
     """Hold the lock, and create the state directory if it does not exist. Raises ``LockedError``.
 
     ``holder``: shown in the messages of programs that wait. The kernel releases the lock when this process and all
     tools that it started have ended. So if a run is killed, the next one waits until its ``iptables-restore`` is done.
-    ``while_waiting`` is called after each attempt that fails.
+    ``while_waiting`` is called after each attempt that fails. A program that only reads has no name, so it does not
+    change ``lock_time``. The block gets the ``lock_time`` that the previous holder has left.
     """
     handle = _acquire(state_dir, wait, while_waiting)
     _held.append(handle)
     try:
-        # The text is only informative. A full or read-only disk must not prevent a rollback.
-        with contextlib.suppress(OSError), open(state_dir.file(LOCK), "w", encoding="utf-8") as file:
-            file.write(f"{holder} (pid {os.getpid()})\n")
+        previous = lock_time(state_dir)
+        if holder is not None:
+            # The text is only informative. A full or read-only disk must not prevent a rollback.
+            with contextlib.suppress(OSError), open(state_dir.file(LOCK), "w", encoding="utf-8") as file:
+                file.write(f"{holder} (pid {os.getpid()})\n")
         with process.inherited_by_tools(handle):
-            yield
+            yield previous
     finally:
         _held.remove(handle)
         os.close(handle)

@@ -38,10 +38,10 @@ class BlankJudge:
     """Judges the blanks of one run."""
 
     def __init__(self, module: ModuleDefinition[ModuleOptions], task: ModuleOptions, earlier: EarlierRuns,
-                 detection: Detection[ModuleOptions], context: RunContext) -> None:
-        """``task``: the options before the detection."""
+                 detection: Detection[ModuleOptions], context: RunContext, followed: Sequence[Any] | None) -> None:
+        """``task``: the options before the detection. ``followed``: the objects that replace its cluster file."""
         self._module, self._task, self._earlier = module, task, earlier
-        self._detection, self._context = detection, context
+        self._detection, self._context, self._followed = detection, context, followed
 
     def judge(self, stored: Configuration) -> None:
         """Raise ``ValueError`` if a blank takes something away. ``stored``: the last-applied configuration."""
@@ -89,7 +89,8 @@ class BlankJudge:
         options = self._put_back(blanks, last)
         try:
             context = RunContext(options, self._module.tables, self._context.node)
-            earlier_lines = self._lines(self._module.detect(options, context, self._earlier, None))
+            objects = self._followed if options.cluster else None
+            earlier_lines = self._lines(self._module.detect(options, context, self._earlier, objects))
         except (NetfilterError, ValueError) as error:
             return f"may remove rules. The run cannot compare them with those for the earlier value: {error}"
         if removed := earlier_lines - lines:

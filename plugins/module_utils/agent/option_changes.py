@@ -73,3 +73,14 @@ def given_changes(recorded: Mapping[str, Any], task: ModuleOptions, new: Configu
 def _backends(configuration: Configuration) -> str:
     """Return the iptables backends that have the rules. The option itself is usually ``auto``."""
     return " and ".join(sorted({marker[1] for marker in (configuration.markers or {}).get("rules", ())}))
+
+
+def earlier_values(table: type[ModuleOptions], before: Mapping[str, Any]) -> dict[str, Any]:
+    """Return old values, as :func:`option_changes` has them, in the form of a module's parameters."""
+    specs, values = table.argument_spec(), {}
+    for name, value in before.items():
+        if isinstance(value, dict):
+            # Rules show only some suboptions.
+            value = {**{key: spec.get("default") for key, spec in specs[name].get("options", {}).items()}, **value}
+        values[name] = specs[name].get("default") if value is None else value
+    return values

@@ -21,7 +21,7 @@ from ..reconcile.flow_cleanup import is_interrupted
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions, RunOptions
-from ..state_dir import StateDir
+from ..state_dir import PENDING, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from . import last_applied
@@ -30,13 +30,21 @@ from .commit_confirm.confirm import finish_confirmation
 from .contradictions import contradictions
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
 from .entry_records import record_entries
+from .followed_input import (
+    FollowedInput,
+    followed_input,
+    input_for_check,
+    may_be_followed,
+    wait_for_follower,
+    with_stored_cluster,
+)
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
 from .last_input import last_objects, objects_of, other_readable_params, record_input, recorded_params
 from .lock import locked
 from .lost_values import BlankJudge
-from .option_changes import given_changes, option_changes, with_observed
+from .option_changes import earlier_values, given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
 
 
@@ -51,15 +59,22 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
     state_dir = StateDir(options.state_dir)
     if options.guard is not None:
         guard.check_run_id(options.guard)
+    followed, has_follower = FollowedInput(), may_be_followed(params)
+    if has_follower and options.check_mode:
+        followed = input_for_check(state_dir, module.name, context.node)
+    elif has_follower:
+        wait_for_follower(state_dir, module.name, context.may_write)
     with _lock(state_dir, options, module.name):
         if not options.check_mode:
             finish_confirmation(state_dir)
+        if has_follower and not options.check_mode:
+            followed = followed_input(state_dir, module.name)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
         with later_changes.withdrawn_if_undone(state_dir, module.name):
-            return _Session(module, params, earlier, state_dir, context).run()
+            return _Session(module, params, earlier, state_dir, context, followed).run()
 
 
-def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:
+def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[object]:
     """Lock the state directory, unless nothing is written. Without the directory, the node has no guard or agent."""
     if options.check_mode or not (options.remember or options.guard is not None or state_dir.exists()):
         return contextlib.nullcontext()
@@ -70,8 +85,16 @@ class _Session:
     """One run on a node. The caller holds the lock."""
 
     def __init__(self, module: ModuleDefinition[ModuleOptions], task: ModuleOptions, earlier: EarlierRuns,
-                 state_dir: StateDir, context: RunContext) -> None:
-        detection = detect_options(module, task, context, earlier)
+                 state_dir: StateDir, context: RunContext, followed: FollowedInput) -> None:
+        self._stored = last_configuration(state_dir, module.name, task.guard is not None)
+        warnings = [followed.warning] if followed.warning else []
+        self._follower_warning = followed.warning
+        #: None unless the run has the objects of the follower.
+        self._followed_objects = followed.merged(task, warnings)
+        context.warnings += warnings
+        if self._followed_objects is not None:
+            task = with_stored_cluster(task, self._stored, state_dir)
+        detection = detect_options(module, task, context, earlier, self._followed_objects)
         self._task, self._earlier = task, earlier
         self._module, self._detection, self._state_dir = module, detection, state_dir
         self._context = context.with_options(detection.run_options)
@@ -79,7 +102,6 @@ class _Session:
         self._is_guarded = self._options.guard is not None
         #: What the node will store. The steps add what they learn from the rules.
         self._configuration = Configuration.of(module.name, detection.params, detection.explicit)
-        self._stored = last_configuration(state_dir, module.name, self._is_guarded)
         #: Whether the run has another last-applied configuration. None until ``_commit`` has run.
         self._remembered: bool | None = None
         #: The result of the module's ``input_check``. None until ``_build`` has run.
@@ -87,13 +109,15 @@ class _Session:
 
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
-        return result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
+        result = result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
+        return result._replace(is_followed=self._followed_objects is not None)
 
     def _carry_out(self) -> RunResult:
         if self._detection.unknown:
             raise NetfilterError(self._detection.unknown)
         if self._task.blanks:
-            BlankJudge(self._module, self._task, self._earlier, self._detection, self._context).judge(self._stored)
+            BlankJudge(self._module, self._task, self._earlier, self._detection, self._context,
+                       self._followed_objects).judge(self._stored)
         options, cache = self._options, self._cache()
         result = self._cached_result(cache) or self._reconcile()
         if self._remembered is None:
@@ -109,7 +133,7 @@ class _Session:
         return result._replace(remembered=self._remembered) if options.remember else result
 
     def _cache(self) -> ResultCache | None:
-        facts = self._module.facts
+        facts = self._module.facts if self._followed_objects is None else None
         if facts is None or self._detection.newer is not None or not is_cacheable(self._state_dir, self._configuration):
             return None
         return ResultCache(self._state_dir, self._configuration, facts(self._params, self._context.node))
@@ -131,6 +155,8 @@ class _Session:
         return run(self._context, self._build, self._before_write, self._commit, self._check_plans)
 
     def _build(self) -> Dataplane:
+        if self._followed_objects is not None:
+            return self._module.build(self._params, self._detection.objects or self._followed_objects, self._context)
         objects = self._detection.objects
         if self._module.input_check:
             warnings: list[str] = []
@@ -150,7 +176,7 @@ class _Session:
     def _before_write(self) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
         if not self._context.may_write:
-            raise WriteNeeded
+            raise WriteNeeded(self._follower_warning)
         self._state_dir.check_versions()
         if self._options.remember:
             check_agent(self._state_dir)
@@ -161,7 +187,8 @@ class _Session:
             later_changes.note(self._state_dir, self._module.name)
 
     def _with_review(self, result: RunResult) -> RunResult:
-        if self._module.review and self._params.review:
+        # The rules of a followed node have the endpoints that the run has.
+        if self._module.review and self._params.review and self._followed_objects is None:
             return result._replace(review=self._module.review(self._detection, self._context, result.plans))
         return result
 
@@ -189,6 +216,21 @@ class _Session:
         self._remembered = options.remember and self._store()
         if not options.check_mode:
             self._record()
+            if self._is_guarded and self._followed_objects is not None and self._stored.params is None:
+                self._note_handover(result)
+
+    def _note_handover(self, result: RunResult) -> None:
+        """Tell the guard which options the rules had, so that a rollback need not restore old endpoints."""
+        armed = guard.read_armed(self._state_dir)
+        new = last_applied.read(self._state_dir, PENDING, self._module.name)
+        # The agent of an older release could no longer read the snapshot.
+        if armed is None or new is None or new.params is None or not reads_current_formats(armed.agent):
+            return
+        from .commit_confirm.snapshot import note_taken_over
+
+        observed = self._module.observed_changes(self._params, self._context.node, result.plans)
+        old = earlier_values(self._module.options, {name: before for name, (before, _after) in observed.items()})
+        note_taken_over(self._state_dir, new._replace(params={**new.params, **old}), guard.SNAPSHOT)
 
     def _record(self) -> None:
         """Record what later runs need to know of a run whose desired state the node now has."""

@@ -12,17 +12,16 @@ from __future__ import annotations
 import gc
 import os
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_input import last_objects, objects_of, recorded_params
+from ..agent.option_changes import earlier_values
 from ..cluster.file import parse_items, read_file
 from ..cluster.input import with_one_file
-from ..felix.names import TABLE as CALICO_TABLE
-from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.service_edits import service_edits
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
@@ -41,7 +40,7 @@ from ..trace.compare.traffic import row_key
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import Ranges, intersect, only, union
 from ..trace.model.values import network_ranges
-from .outlook import entries_in, plans_on
+from .outlook import begin_whole_run, entries_in, plans_on
 
 #: A cause is one of these kinds, a module, and the name of the option or of the entry.
 OPTION, OBJECTS, ENTRY = "option", "objects", "entry"
@@ -79,10 +78,11 @@ class _Without(NamedTuple):
 
 
 def causes(runs: Sequence[_Run], option_changes: Mapping[str, Sequence[Mapping[str, Any]]], is_joint: bool,
-           compares_all: bool) -> dict[str, Any]:
+           compares_all: bool, followed: Collection[str] = ()) -> dict[str, Any]:
     """Return what ``change/report/causes.py`` reads. Raises what the modules raise.
 
-    ``option_changes``: that result of each module. The last two say how the plan has compared the traffic.
+    ``option_changes``: the old and new values of each module's options. ``is_joint`` and ``compares_all`` say how the
+    plan has compared the traffic. ``followed``: the modules with the follower's objects, which no run edits.
     """
     result: dict[str, Any] = {"changed": False, "known": [], "rows": {}, "unfinished": ""}
     edits: list[_Edit] = []
@@ -91,6 +91,9 @@ def causes(runs: Sequence[_Run], option_changes: Mapping[str, Sequence[Mapping[s
         stored = last_configuration(StateDir(task.state_dir), definition.name)
         old, new = last_objects(task, recorded_params(definition.name), stored), objects_of(task)
         edits += _option_edits(definition, option_changes.get(definition.name, ()))
+        if definition.name in followed:
+            result["known"].append(definition.name)
+            continue
         if old is None or task.state != "present":
             continue
         result["known"].append(definition.name)
@@ -106,14 +109,9 @@ def causes(runs: Sequence[_Run], option_changes: Mapping[str, Sequence[Mapping[s
 
 def _option_edits(definition: ModuleDefinition[ModuleOptions], changes: Sequence[Mapping[str, Any]]) -> Iterator[_Edit]:
     """Yield each option, and all together: two can have the same effect, so that neither is needed for it."""
-    specs, old = definition.options.argument_spec(), {}
-    for change in changes:
-        name, value = change["name"], change["before"]
-        if isinstance(value, dict):
-            # Rules show only some suboptions.
-            value = {**{key: spec.get("default") for key, spec in specs[name].get("options", {}).items()}, **value}
-        old[name] = specs[name].get("default") if value is None else value
-        yield _Edit(definition.name, [name], {name: old[name]})
+    old = earlier_values(definition.options, {change["name"]: change["before"] for change in changes})
+    for name, value in old.items():
+        yield _Edit(definition.name, [name], {name: value})
     if len(old) > 1:
         yield _Edit(definition.name, list(old), old)
 
@@ -168,7 +166,7 @@ class _Search:
         return planned.unfinished
 
     def _plan(self, without: Sequence[_Edit], limit: int) -> _Planned:
-        whole = WholeRun((PROXY_TABLE, CALICO_TABLE))
+        whole = begin_whole_run(self._runs)
         for definition, params in self._runs:
             old = {name: value for edit in without if edit.module == definition.name
                    for name, value in edit.old_params.items()}

@@ -232,7 +232,7 @@ def _blockers(options: GuardOptions, is_due: Callable[[ArmedGuard], bool], log: 
 
 
 def _lock(options: GuardOptions, while_waiting: Callable[[], None] = lambda: None,
-          create: bool = False) -> contextlib.AbstractContextManager[None]:
+          create: bool = False) -> contextlib.AbstractContextManager[object]:
     """Lock the state directory if it exists or ``create`` is set. Check mode needs no lock."""
     if options.check_mode or not (create or options.directory.exists()):
         return contextlib.nullcontext()

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..agent.entry_session import run_entry_session
+from ..agent.followed_input import input_for_check, may_be_followed
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
 from ..felix.address_names import FLOATING_IPS, POOLS, shown_entries
@@ -27,7 +28,8 @@ from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import ALL_DESTINATIONS
-from ..reconcile.whole_run import JointChange, WholeRun
+from ..reconcile.whole_run import JointChange, PlannedState, WholeRun
+from ..state_dir import StateDir
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
@@ -45,13 +47,23 @@ def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]
     ``runs``: the modules that change rules, with their validated parameters. ``traffic`` of the result is None unless
     there are several, or ``compares_all`` lifts the limit of destinations.
     """
-    whole = WholeRun((PROXY_TABLE, CALICO_TABLE))
+    whole = begin_whole_run(runs)
     for definition, params in runs:
         for plan in plans_on(whole, definition, params)[0]:
             whole.add(plan)
     if compares_all:
         return outlook_of(whole, whole.node, whole.traffic(ALL_DESTINATIONS))
     return outlook_of(whole, whole.node, whole.traffic() if len(runs) > 1 else None)
+
+
+def begin_whole_run(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]]) -> WholeRun:
+    """Read the node. If the follower writes its Services, read them together with the objects that they belong to."""
+    node = PlannedState()
+    for definition, params in runs:
+        task = definition.options.from_params(with_one_file(params), True)
+        if definition.has_services and may_be_followed(task):
+            input_for_check(StateDir(task.state_dir), definition.name, node)
+    return WholeRun((PROXY_TABLE, CALICO_TABLE), node)
 
 
 def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],

@@ -24,6 +24,7 @@ def main() -> None:
     module = AnsibleModule({"runs": {"type": "list", "elements": "dict"},
                             "compares_all": {"type": "bool", "default": False},
                             "option_changes": {"type": "dict"}, "is_joint": {"type": "bool", "default": False},
+                            "followed": {"type": "list", "elements": "str", "default": []},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
@@ -32,7 +33,8 @@ def main() -> None:
         exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
     runs = [_validated(run["module"], run["options"]) for run in params["runs"]]
     if params["option_changes"] is not None:
-        exit_with(module, lambda: causes(runs, params["option_changes"], params["is_joint"], params["compares_all"]))
+        exit_with(module, lambda: causes(runs, params["option_changes"], params["is_joint"], params["compares_all"],
+                                         params["followed"]))
     exit_with(module, lambda: outlook(runs, params["compares_all"]))
 
 

@@ -19,6 +19,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..agent.earlier_runs import last_configuration
+from ..agent.followed_input import is_followed_node
 from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
 from ..state_dir import StateDir
@@ -38,7 +39,8 @@ def main() -> None:
     gc.disable()
     run = _StepsRun(module.check_mode, module._diff)
     run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode)
-    module.exit_json(changed=False, step_results=run.results, kube_proxy_mode=run.proxy_mode)
+    module.exit_json(changed=False, step_results=run.results, kube_proxy_mode=run.proxy_mode,
+                     warnings_before_write=run.warnings_before_write)
 
 
 class _StepsRun:
@@ -49,6 +51,7 @@ class _StepsRun:
         self.results: dict[str, _Result] = {}
         #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
         self.proxy_mode = ""
+        self.warnings_before_write: list[str] = []
 
     def run(self, steps: Sequence[_Step], writes_first: bool) -> None:
         """Fill ``results``."""
@@ -117,7 +120,8 @@ class _StepsRun:
             return None
         try:
             return module_result(definition, params, self._is_check, may_write)
-        except WriteNeeded:
+        except WriteNeeded as stop:
+            self.warnings_before_write += filter(None, stop.args)
             return None
 
     def _check_command(self, module: str, options: Mapping[str, Any]) -> _Result | None:
@@ -157,6 +161,11 @@ def _has_new_cluster(module: str, params: Mapping[str, Any]) -> bool:
     # A file on the node has no known hash.
     if not params["remember"] or params["state"] != "present" or not params["cluster_sha256"]:
         return False
-    outcome, has_failed = outcome_of(
-        lambda: {"sha256": last_configuration(StateDir(params["state_dir"]), module).cluster_sha256}, params)
-    return not has_failed and outcome["sha256"] != params["cluster_sha256"]
+
+    def compare() -> _Result:
+        state_dir = StateDir(params["state_dir"])
+        # A followed node keeps its file.
+        return {"is_new": not is_followed_node(state_dir)
+                and last_configuration(state_dir, module).cluster_sha256 != params["cluster_sha256"]}
+
+    return bool(outcome_of(compare, params)[0].get("is_new"))

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
 
@@ -104,6 +105,8 @@ def _has_only_nft(context: RunContext) -> bool:
 def health_check_addresses(params: ProxyParams, cluster: Cluster, context: RunContext) -> list[str]:
     """Return the addresses that answer the health checks of load balancers: those of node ports."""
     options = options_for(params, cluster, context)
+    if not options.nodeport_addresses:
+        options = replace(options, nodeport_addresses=mode_named(params.mode).default_nodeport_addresses)
     return [address for family in FAMILIES for address in (
         options.nodeport_ips(family) if options.nodeport_networks(family) else [_ANY_ADDRESS[family]])]
 

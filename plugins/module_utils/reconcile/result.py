@@ -57,6 +57,8 @@ class RunResult(NamedTuple):
     is_node: bool = True
     #: In check mode: whether rules change, although the last run had the same objects.
     has_same_objects: bool = False
+    #: Whether the run had the objects of the follower instead of those of its task.
+    is_followed: bool = False
 
     @property
     def changed(self) -> bool:
@@ -85,6 +87,8 @@ class RunResult(NamedTuple):
             fields[DIFF_INDEX] = [entry.index_json() for entry in self.diff]
         if self.has_same_objects:
             fields[SAME_OBJECTS] = True
+        if self.is_followed:
+            fields["followed"] = True
         if not self.is_node:
             fields["is_node"] = False
         if self.error:

@@ -69,9 +69,9 @@ class JointChange:
 class WholeRun(JointChange):
     """The plans of several modules for this node."""
 
-    def __init__(self, tables: Sequence[str]) -> None:
+    def __init__(self, tables: Sequence[str], node: PlannedState) -> None:
         #: The state on which the next module must plan.
-        self.node = PlannedState()
+        self.node = node
         super().__init__(self.node, tables)
 
     def add(self, plan: DataplanePlan) -> None:

@@ -52,9 +52,10 @@ LAST_APPLIED = Format("last-applied configuration", [
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
+#: Version 6 adds ``taken_over``. With an older file, the rollback of a handover restores the endpoints of its time.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
-    lambda old: {**old, "options": {}}])
+    lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.
@@ -78,7 +79,7 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 #: Version 5 has one list of keys for each host in ``losses``, and all kinds of losses.
 #: It also adds ``pins``. An older plan pins no variable of the window, and no option.
 #: Version 6 adds ``storage`` to the pinned variables. An older plan does not pin it.
-#: Version 7 adds ``verdict.accept``, which no run reads.
+#: Version 7 adds ``verdict.accept``, and ``followed`` to the pins. In an older plan, no module is followed.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
                        _with_losses_by_host, dict, dict], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -17,10 +17,11 @@ from ...module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ..common.cluster.file import load_items
 from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
+from ..common.settings import KUBE_PROXY
 from .losses import ShownLosses
 from .modules import NodeModules
 from .objects import fixed_part, unreviewed_objects
-from .pins import changed_entries, changed_options, has_entries, pinned_part, weaker_settings
+from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
 from .report.plan_file import PLAN_AGAIN, is_planned_input, read_plan
 from .review import unreviewed
 from .window_settings import WindowSettings
@@ -104,7 +105,10 @@ class EnforcedPlan:
         planned, current = self._plan["hosts"][host].get(module), result.get("plan_sha256", "")
         if planned is None:
             return
-        if self._review:
+        followed = (self._pinned("followed", host) or {}).get(module)
+        if followed is not None:
+            yield from self._differences_of_followed(host, module, result, modules, followed)
+        elif self._review:
             stored = self._review["hosts"].get(host, {}).get(module)
             texts = unreviewed(stored, self._review["changes"], planned, result) if stored else ["it was not reviewed"]
             yield from (f"{module}: {text}" for text in texts)
@@ -115,6 +119,20 @@ class EnforcedPlan:
             yield from causes
             if current and not causes:
                 yield f"{module}: expect_plan: the node or the input has changed since the plan"
+
+    def _differences_of_followed(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules,
+                                 planned_edits: Sequence[str]) -> Iterator[str]:
+        if not result.get("followed"):
+            yield f"{module}: it was planned with the objects of nodenet-follow, which is now stopped or outdated"
+            return
+        options = (self._pinned("options", host) or {})[module]
+        causes = list(changed_options(module, options, modules.options(module)))
+        yield from causes or (f"{module}: the plan did not show the option {edit}" for edit in option_edits(result)
+                              if edit not in planned_edits)
+
+    def is_followed(self, host: str) -> bool:
+        """Return whether a host takes its Services from the follower, so that the controller's do not matter."""
+        return KUBE_PROXY in (self._pinned("followed", host) or {})
 
     def shown_losses(self, host: str) -> ShownLosses:
         """Return the losses that the plan has shown for a host."""

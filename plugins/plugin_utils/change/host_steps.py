@@ -15,9 +15,11 @@ from typing import Any
 
 from ansible import context
 from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.utils.display import Display
 
 from ...module_utils.agent.installed_agent import AGENT_OUTDATED
 from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.messages import printable
 from ...module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ..common.inner_action import load_action
 from ..common.node.python import NEWER_PYTHON, run_on_node
@@ -153,6 +155,8 @@ class HostSteps:
             return outcome
         self._outcomes.append(outcome)
         self._renew_results()
+        for warning in outcome["warnings_before_write"]:
+            Display().warning(printable(f"{self._record.host}: {warning}"))
         for step, result in outcome["step_results"].items():
             request = requests[step]
             if NEWER_PYTHON in outcome:

@@ -172,6 +172,7 @@ class NodeModules:
         causes = self.command("causes", {
             "runs": [{"module": name, "options": _for_outlook(self.sent[name])} for name in changing],
             "option_changes": {name: result.get("option_changes") or [] for name, result in changing.items()},
+            "followed": [name for name, result in changing.items() if result.get("followed")],
             "is_joint": bool(joint), "compares_all": bool(joint and joint["complete"])})
         if causes.get("failed"):
             causes = {"unfinished": error_of(causes)}

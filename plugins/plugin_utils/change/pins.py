@@ -35,9 +35,16 @@ def note_pins(host: str, settings: WindowSettings, options: Mapping[str, Options
     _NOTED.add(host, json.dumps({
         "variables": _pinned_variables(settings),
         "options": {module: _pinned_options(module, given) for module, given in options.items()},
+        # The rules of these modules change with each pod, so the changes of their options take the place of a hash.
+        "followed": {module: option_edits(result) for module, result in results.items() if result.get("followed")},
         # An outlook has not read the rules of a module without changes.
         "entries": {module: after[kind] for module, (kind, _title) in _ENTRIES.items()
                     if kind in after and results.get(module, {}).get("plan_sha256")}}))
+
+
+def option_edits(result: Mapping[str, Any]) -> list[str]:
+    """Return each option that a module changes, with its new value."""
+    return [f"{change['name']}: {json.dumps(_short(change['after']))}" for change in result.get("option_changes") or ()]
 
 
 def stored_pins(hosts: Sequence[str]) -> dict[str, list[dict[str, Any]]]:

@@ -62,7 +62,7 @@ def pin_problem(role: RoleSteps) -> str:
     if weaker := first_of(plan.weaker_settings(role.host, role.window.settings, 1), ". "):
         return less_protection(weaker)
     # Without these two, the changes of the node show whether its input is the planned one.
-    if plan.has_snapshot and (cluster := _node_cluster(role)):
+    if plan.has_snapshot and not plan.is_followed(role.host) and (cluster := _node_cluster(role)):
         return plan.input_problem(cluster[1]._asdict())
     return ""
 

@@ -219,21 +219,6 @@ def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
         program.wait_until_current(api)
 
 
-@pytest.mark.slow
-def test_the_program_waits_while_another_run_guards_the_node(agent: Agent, api: ClusterApi) -> None:
-    with follower(agent) as program:
-        program.wait_for_update()
-        program.wait_until_current(api)
-        agent.armed()
-        before = rules(agent)
-        api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
-        program.wait_for_log("NOT updated: guard: this node is guarded by run run-1")
-        assert rules(agent) == before
-        assert agent.guard("confirmed", "run-1")["changed"]
-        program.wait_until_current(api)
-        program.wait_for_log("kube_nat_chains: updated again")
-
-
 @pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("part", range(4))
@@ -287,12 +272,12 @@ def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, t
         assert {line.split()[2] for line in metrics if line.startswith("# TYPE kubeproxy_")} == METRICS
         assert 'kubeproxy_proxy_healthz_total{code="503"} 1' in metrics
         # The number of rules is also known after an update that failed.
-        agent.armed()
+        agent.state.write_json({"since": 0}, "guard", "rolling-back.json")
         api.put(local)
-        program.wait_for_log("NOT updated: guard")
+        program.wait_for_log("NOT updated: the rollback of the last confirmed run was interrupted")
         metrics = agent.node.exec("curl", "-s", "http://127.0.0.1:10249/metrics").splitlines()
         assert [int(line.split()[1]) > 30 for line in metrics if 'IPv4",table="nat"' in line] == [True]
-        assert agent.guard("confirmed", "run-1")["changed"]
+        agent.state.remove("guard", "rolling-back.json")
         api.delete("Service", "default", "lb")
         program.wait(lambda: agent.node.status("curl", "-s", "http://192.0.2.11:32100/") != 0)
 

@@ -14,8 +14,9 @@ from typing import Any, NamedTuple
 from ...runtime_files import FOLLOW_STATUS, read_runtime_file
 from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
 from ...stored.format import StateError
+from .. import last_applied
 from ..installed_agent import agent_path
-from ..last_applied import MODULE_ORDER
+from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare
 from . import clock
 
@@ -127,6 +128,17 @@ def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
     modules = read_modules(state_dir, WRITTEN) if state_dir.exists(*WRITTEN) else []
     if module not in modules:
         state_dir.write_json({"modules": [*modules, module]}, *WRITTEN)
+
+
+def configurations_in_force(state_dir: StateDir) -> list[Configuration]:
+    """Return the configurations that the rules belong to: until its guard expires, those of an unconfirmed run."""
+    configurations = {configuration.module: configuration for configuration in last_applied.read_all(state_dir)}
+    armed = read_armed(state_dir)
+    for module in MODULE_ORDER if armed and not armed.expired else ():
+        if pending := last_applied.read(state_dir, PENDING, module):
+            configurations[module] = pending
+    return [configurations[module] for module in MODULE_ORDER
+            if module in configurations and configurations[module].params is not None]
 
 
 def is_rolling_back(state_dir: StateDir) -> bool:

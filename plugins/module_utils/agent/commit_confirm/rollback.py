@@ -35,6 +35,7 @@ from ...stored.format import NewerFormatError, StateError
 from .. import last_applied
 from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
+from ..followed_input import is_followed_node
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare, locked
 from . import clock, guard, history, later_changes, timer
@@ -139,11 +140,25 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     owned = [module for module in MODULE_ORDER if module not in programs]
     modules = [module for module in owned if module in written]
     maybe_lost = owned if rebooted else []
-    steps = plan_steps(snapshot, modules, KernelState(lock_timeout), maybe_lost) if modules or maybe_lost else []
+    steps = _steps(state_dir, snapshot, modules, lock_timeout, maybe_lost) if modules or maybe_lost else []
     # A run can replace a record without a write.
     recorded = [module for module in owned if module in written or module in snapshot.records]
     return RollbackPlan(steps, _changed_records(snapshot, recorded), _option_records(snapshot, owned),
                         not_restored=describe_successors(programs, written))
+
+
+def _steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[str], lock_timeout: int,
+           maybe_lost: Sequence[str] = ()) -> list[Step]:
+    """Return the steps that restore these modules. Those that the follower writes keep their present objects."""
+    followed = []
+    if is_followed_node(state_dir):
+        # This loads the code of all modules.
+        from .followed_steps import plan_followed
+
+        followed = plan_followed(state_dir, snapshot, modules)
+    others, lost = ([module for module in names if module not in {step.label for step in followed}]
+                    for names in (modules, maybe_lost))
+    return [*(plan_steps(snapshot, others, KernelState(lock_timeout), lost) if others or lost else ()), *followed]
 
 
 def _changed_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Record]:
@@ -223,7 +238,7 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
     modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
     configurations = [previous.applied.get(module, Configuration(module, None)) for module in modules
                       if last_applied.read(state_dir, APPLIED, module) != previous.applied.get(module)]
-    return RollbackPlan(plan_steps(previous, modules, KernelState(lock_timeout)), _changed_records(previous, modules),
+    return RollbackPlan(_steps(state_dir, previous, modules, lock_timeout), _changed_records(previous, modules),
                         _option_records(previous, modules), configurations)
 
 

@@ -47,6 +47,8 @@ class Snapshot(NamedTuple):
     records: Mapping[str, Record] = {}
     #: The same for the records of the options.
     options: Mapping[str, Record] = {}
+    #: The options of rules that had no configuration, and that the run has handed over to the follower.
+    taken_over: Mapping[str, Configuration] = {}
 
 
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
@@ -91,10 +93,12 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
                         "references": one.references, "unreadable": one.unreadable}
                  for name, one in content.sets.items()},
     } for family, content in snapshot.families.items()}
-    applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
+    applied, taken_over = ({module: LAST_APPLIED.stamp(configuration.to_json())
+                            for module, configuration in configurations.items()}
+                           for configurations in (snapshot.applied, snapshot.taken_over))
     state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables),
                           "calico": dict(snapshot.parts), "records": dict(snapshot.records),
-                          "options": dict(snapshot.options)}, *path)
+                          "options": dict(snapshot.options), "taken_over": taken_over}, *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -109,13 +113,24 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
             {name: CurrentSet(**{**one, "members": frozenset(one["members"])})
              for name, one in content["sets"].items()},
         ) for family, content in found["families"].items()}
-        return Snapshot(families, {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
-                                   for module, content in found["applied"].items()},
-                        dict(found["nftables"]), dict(found["calico"]),
+        applied, taken_over = ({module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
+                                for module, content in found[key].items()} for key in ("applied", "taken_over"))
+        return Snapshot(families, applied, dict(found["nftables"]), dict(found["calico"]),
                         {module: dict(record) for module, record in found["records"].items()},
-                        {module: dict(record) for module, record in found["options"].items()})
+                        {module: dict(record) for module, record in found["options"].items()}, taken_over)
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
+
+
+def note_taken_over(state_dir: StateDir, configuration: Configuration, path: tuple[str, str]) -> None:
+    """Add the options of kube-proxy's rules to a snapshot, if it has such rules. Raises ``StateError``."""
+    snapshot = read_snapshot(state_dir, path)
+    if snapshot is None:
+        return
+    chains = {chain for family in snapshot.families.values() for tables in family.tables.values()
+              for table in tables.values() for chain in table.chains}
+    if "KUBE-SERVICES" in chains or any(snapshot.tables.values()):
+        write_snapshot(state_dir, snapshot._replace(taken_over={configuration.module: configuration}), path)
 
 
 def _read_table(content: Mapping[str, Any]) -> Table:

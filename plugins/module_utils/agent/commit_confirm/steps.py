@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple, Union
+from typing import TYPE_CHECKING, NamedTuple, Union
 
 from ...felix import names as felix_names
 from ...felix.floating_ips.chains import stale_flows_between
@@ -32,6 +32,9 @@ from .owned import TABLES, OwnedState
 from .parts import PART_OWNERS, PartStep, floating_ip_rules, parse_parts, plan_parts
 from .snapshot import FamilySnapshot, Snapshot, find_all_tools, read_rules
 from .tables import TableStep, plan_tables
+
+if TYPE_CHECKING:
+    from .followed_steps import FollowedStep
 
 
 class RollbackStep(NamedTuple):
@@ -78,7 +81,7 @@ class RollbackStep(NamedTuple):
 
 
 #: One step of a rollback.
-Step = Union[RollbackStep, TableStep, PartStep]
+Step = Union[RollbackStep, TableStep, PartStep, "FollowedStep"]
 
 
 def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState,

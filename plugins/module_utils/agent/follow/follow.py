@@ -13,14 +13,16 @@ import time
 from collections.abc import Callable, Sequence
 
 from ...cluster.api_client import ApiClient
+from ...cluster.listing import Resource
 from ...cluster.watch import Watcher, WatchOptions
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.repetition import renew_limit
-from ...runtime_files import FOLLOW_STATUS, read_runtime_file, running, write_runtime_file
+from ...runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, running, write_runtime_file
 from ...state_dir import APPLIED, FOLLOW, StateDir
-from .. import last_applied
 from ..commit_confirm.confirm import finish_confirmation
+from ..commit_confirm.guard import configurations_in_force
+from ..followed_input import as_items
 from ..healing.markers import MarkerCheck
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
@@ -28,13 +30,23 @@ from .conntrack_timeouts import set_timeouts
 from .followed import FollowedObjects
 from .garbage import GarbageCollector
 from .handover import PROXY_PORTS, PortHandover
-from .health_checks import HealthChecks
+from .health_checks import Answers, HealthChecks, answers_without_update, identity_of
 from .http_messages import Respond
 from .http_servers import HttpServers
+from .in_force import ObjectsInForce
 from .markers import with_lasting_markers
 from .options import FollowOptions, read_options, split_address
-from .resources import KINDS, Objects, applied_objects, follows_cluster, needed_resources, own_node_name
+from .resources import (
+    KINDS,
+    SERVICE_RESOURCES,
+    Objects,
+    applied_objects,
+    follows_cluster,
+    needed_resources,
+    own_node_name,
+)
 from .schedule import Schedule
+from .sharing import FollowerAnswer, FollowerState, listen, serve
 from .statistics import Statistics
 from .store import Store, Trigger
 from .systemd import notify
@@ -64,6 +76,10 @@ class _Follower:
         self._state_dir, self._options, self._log = state_dir, options, log
         self._store = Store(options.max_service_loss_percent, log, options.loss_confirmation_period)
         self._followed = FollowedObjects(state_dir, log)
+        self._in_force = ObjectsInForce(self._store)
+        self._program = os.path.realpath(sys.argv[0])
+        #: The thread that answers other runs can also start watches.
+        self._starting_watches = threading.Lock()
         self._schedule = Schedule(options.min_sync_period, options.sync_period, time.monotonic())
         self._updaters: dict[str, ModuleUpdater] = {}
         self._statistics = Statistics(self._store, 2 * options.sync_period, self._count_rules)
@@ -94,11 +110,13 @@ class _Follower:
         os.environ.setdefault("GLIBC_TUNABLES", _TOOL_TUNABLES)
         threading.Thread(target=self._handover.run, args=(self._stopped.wait,), daemon=True, name="handover").start()
         self._set_timeouts()
-        self._watch(self._configurations())
+        configurations = configurations_in_force(self._state_dir)
+        self._watch(configurations)
+        self._answer_for_rules(configurations)
+        self._share_objects()
         if not self._store.collections:
             self._log("warning: there is nothing to follow. Apply the rules from a cluster file with remember: true")
         notify("READY=1")
-        program = os.path.realpath(sys.argv[0])
         while not self._stopped.is_set():
             self._wait()
             now = time.monotonic()
@@ -113,12 +131,46 @@ class _Follower:
                     self._set_timeouts()
                 garbage.collect(may_take_long=check)
             notify("WATCHDOG=1")
-            if program != os.path.realpath(sys.argv[0]):
+            if self._is_replaced():
                 self._log("another version of this program was installed. systemd starts it")
                 break
         self._followed.save()
+        write_runtime_file(FOLLOW_STOPPED, {"time": time.time()})
         write_runtime_file(FOLLOW_STATUS, {})
         self._log("stopped. The rules stay as they are")
+
+    def _is_replaced(self) -> bool:
+        return self._program != os.path.realpath(sys.argv[0])
+
+    def _share_objects(self) -> None:
+        try:
+            threading.Thread(target=serve, args=(listen(), self._answer), daemon=True, name="sharing").start()
+        except OSError as error:
+            self._log(f"warning: runs on this node cannot get the objects, and use their own: {error}")
+
+    def _answer(self, module: str, with_objects: bool) -> FollowerAnswer:
+        if module == KUBE_PROXY:
+            # The first run of a handover needs the objects before the node has a configuration.
+            self._start_watches(SERVICE_RESOURCES, [])
+        elif not self._kinds.get(module):
+            return FollowerAnswer(FollowerState.UNFOLLOWED)
+        if self._is_replaced() and not with_objects:
+            return FollowerAnswer(FollowerState.LOADING)
+        return self._in_force.answer(module, with_objects)
+
+    def _answer_for_rules(self, configurations: Sequence[Configuration]) -> None:
+        """Serve the health checks for rules that no update of this process has written, or for none."""
+        proxy = next((one for one in configurations if one.module == KUBE_PROXY and follows_cluster(one)), None)
+        if proxy is None:
+            self._health_checks.update(Answers(), "")
+        elif self._health_checks.identity != identity_of(proxy):
+            followed = self._followed.read(configurations)
+            try:
+                answers = answers_without_update(proxy, as_items(followed) if "Service" in followed else None)
+            except (NetfilterError, ValueError, KeyError) as error:
+                self._log(f"warning: the health checks open with the next update: {error}")
+            else:
+                self._health_checks.update(answers, identity_of(proxy))
 
     def _stop(self, *_signal: object) -> None:
         self._stopped.set()
@@ -181,21 +233,25 @@ class _Follower:
             self._stopped.wait(pause)
             pause = _GROUP_PAUSE
 
-    def _configurations(self) -> list[Configuration]:
-        return [one for one in last_applied.read_all(self._state_dir) if one.params is not None]
+    def _start_watches(self, resources: Sequence[Resource], configurations: Sequence[Configuration]) -> None:
+        """Start to watch these resources, unless they are watched already."""
+        with self._starting_watches:
+            missing = [resource for resource in resources if resource.kind not in self._store.collections]
+            followed = self._followed.read(configurations) if missing else {}
+            needs_applied = any(resource.kind not in followed for resource in missing)
+            applied = applied_objects(configurations, self._log) if needs_applied else []
+            self._resumed.update(resource.kind for resource in missing if resource.kind in followed)
+            for resource in missing:
+                collection = self._store.add(resource.kind, followed.get(
+                    resource.kind, [item for item in applied if item["kind"] == resource.kind]))
+                watcher = Watcher(ApiClient(self._options.access), resource, collection, WatchOptions(warn=self._log))
+                threading.Thread(target=watcher.run, args=(self._stopped.wait,), daemon=True,
+                                 name=resource.kind).start()
 
     def _watch(self, configurations: Sequence[Configuration]) -> None:
-        """Start to watch all resources that the configurations need, unless they are watched already."""
-        missing = [one for one in needed_resources(configurations) if one.kind not in self._store.collections]
+        """Watch all resources that the configurations need."""
         self._store.node_name = own_node_name(configurations)
-        followed = self._followed.read(configurations) if missing else {}
-        applied = applied_objects(configurations, self._log) if any(one.kind not in followed for one in missing) else []
-        self._resumed.update(one.kind for one in missing if one.kind in followed)
-        for resource in missing:
-            collection = self._store.add(resource.kind, followed.get(
-                resource.kind, [item for item in applied if item["kind"] == resource.kind]))
-            watcher = Watcher(ApiClient(self._options.access), resource, collection, WatchOptions(warn=self._log))
-            threading.Thread(target=watcher.run, args=(self._stopped.wait,), daemon=True, name=resource.kind).start()
+        self._start_watches(needed_resources(configurations), configurations)
         self._kinds = {one.module: KINDS.get(one.module, ()) if follows_cluster(one) else () for one in configurations}
         for one in configurations:
             if one.module == KUBE_PROXY and one.params:
@@ -207,17 +263,22 @@ class _Follower:
         renew_limit()
         if self._store.queued:
             self._statistics.queued(self._store.queued)
-        compare = self._has_other_run()
+        compare = False
         waiting: list[Configuration] = []
         try:
-            with locked(self._state_dir, FOLLOW, while_waiting=self._give_up_if_stopped):
+            with locked(self._state_dir, FOLLOW, while_waiting=self._give_up_if_stopped) as previous_lock_time:
+                compare = previous_lock_time not in (0, self._lock_time)
                 self._lock_time = lock_time(self._state_dir)
                 finish_confirmation(self._state_dir)
-                configurations = self._configurations()
+                configurations = configurations_in_force(self._state_dir)
                 self._watch(configurations)
+                self._forget_other_modules()
                 # A list that arrives after this is not in the objects that the modules get.
                 missing = set(self._store.missing())
-                waiting = [one for one in configurations if missing.intersection(self._kinds[one.module])]
+                replaced = [one for one in configurations
+                            if self._in_force.has_newer_file(one, self._kinds[one.module])]
+                waiting = [one for one in configurations
+                           if one in replaced or missing.intersection(self._kinds[one.module])]
                 complete = [one for one in configurations if one not in waiting]
                 compare = compare or check and self._must_compare(complete, started)
                 objects, trigger_times = self._store.take()
@@ -226,7 +287,11 @@ class _Follower:
                     self._report(one.module, self._update_module(one, objects, compare))
                     if self._stopped.is_set() and one.module in self._errors:
                         break
-                unknown = missing - self._resumed
+                unknown = (missing - self._resumed).union(*(self._kinds[one.module] for one in replaced))
+                for one in waiting:
+                    self._in_force.note(one.module, None)
+                if not any(one.module == KUBE_PROXY and follows_cluster(one) for one in complete):
+                    self._answer_for_rules(configurations)
                 if check:
                     self._repair(waiting, objects, unknown)
                 if not self._errors.keys() & {one.module for one in complete}:
@@ -249,6 +314,13 @@ class _Follower:
                                            "held_back": self._store.held_back(),
                                            "waiting_for": self._store.missing(), "outdated": self._store.problems()})
 
+    def _forget_other_modules(self) -> None:
+        """Drop what is known about modules that no longer have a configuration, as after the rollback of a handover."""
+        for module in (self._updaters.keys() | self._errors.keys()) - self._kinds.keys() - {""}:
+            self._updaters.pop(module, None)
+            self._errors.pop(module, None)
+            self._in_force.note(module, None)
+
     def _repair(self, waiting: Sequence[Configuration], objects: Objects, unknown: set[str]) -> None:
         """Restore flushed rules of modules that wait for a list: from the objects that were followed or applied last.
 
@@ -265,18 +337,20 @@ class _Follower:
         """Return the error if the update failed."""
         module = configuration.module
         updater = self._updaters.setdefault(module, ModuleUpdater(self._state_dir, module, self._log))
+        self._in_force.note(module, None)
         try:
             updated = updater.update(configuration, objects, compare)
         except (NetfilterError, ValueError) as error:
             return f"NOT updated: {error}"
         except KeyError as error:
             return f"NOT updated: the last-applied configuration lacks the option {error}. Apply it again"
+        self._in_force.note(module, objects)
         if updated is None:
             return ""
         if updated.summary:
             self._log(f"{module}: {updated.summary} in {updated.seconds:.2f} s")
         if updated.health_checks is not None:
-            self._health_checks.update(*updated.health_checks)
+            self._health_checks.update(updated.health_checks, identity_of(configuration))
         return ""
 
     def _must_compare(self, configurations: Sequence[Configuration], now: float) -> bool:

@@ -5,15 +5,58 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import Any, NamedTuple, cast
 
+from ...cluster.input import node_name_of
+from ...kube_proxy.arguments import ProxyParams
+from ...kube_proxy.module import KUBE_NAT_CHAINS, cluster_for, health_check_addresses
+from ...kube_proxy.objects.cluster import Cluster, health_checks
+from ...reconcile.context import RunContext
+from ...runtime_files import read_runtime_file, write_runtime_file
+from ..last_applied import Configuration
 from .http_messages import Response
 from .http_servers import HttpServers
 
 #: Namespace and name.
 Service = tuple[str, str]
+_RECORD = "follow-health-checks"
+
+
+class Answers(NamedTuple):
+    """What the health checks say."""
+
+    #: Port and number of local endpoints of each Service with a health check.
+    services: Mapping[Service, tuple[int, int]] = {}
+    #: The addresses that answer.
+    addresses: Sequence[str] = ()
+
+
+def answers_for(params: ProxyParams, cluster: Cluster, context: RunContext) -> Answers:
+    """Return the answers that belong to the rules for a cluster. Raises ``NetfilterError`` and ``ValueError``."""
+    return Answers(health_checks(cluster, node_name_of(params.node_name)),
+                   health_check_addresses(params, cluster, context))
+
+
+def answers_without_update(configuration: Configuration, objects: Sequence[Any] | None) -> Answers:
+    """Return the answers for rules that an earlier process or a run has written. Raises as :func:`answers_for`.
+
+    ``objects``: those that were followed last; None for those in the configuration's cluster file.
+    """
+    record = read_runtime_file(_RECORD)
+    if record.get("configuration") == identity_of(configuration):
+        return Answers({(namespace, name): (port, count) for namespace, name, port, count in record["services"]},
+                       record["addresses"])
+    params = cast(ProxyParams, configuration.options_for_rerun(ProxyParams))
+    return answers_for(params, cluster_for(params, objects, []), RunContext(params, KUBE_NAT_CHAINS.tables))
+
+
+def identity_of(configuration: Configuration) -> str:
+    """Return a hash of the options and the cluster file."""
+    return hashlib.sha256(json.dumps(configuration.params, sort_keys=True).encode()).hexdigest()
 
 
 class HealthChecks:
@@ -24,9 +67,19 @@ class HealthChecks:
         self._is_healthy = is_healthy
         self._open: set[tuple[Service, int, str]] = set()
         self._endpoints: dict[Service, int] = {}
+        self._answers = Answers()
+        #: The ``identity_of`` the configuration that the answers belong to; empty if there is none.
+        self.identity = ""
 
-    def update(self, services: Mapping[Service, tuple[int, int]], addresses: Sequence[str]) -> None:
-        """Open and close servers. ``services``: port and number of local endpoints of each Service."""
+    def update(self, answers: Answers, identity: str) -> None:
+        """Open and close servers, and record the answers for the next process. ``identity``: see the attribute."""
+        if (answers, identity) == (self._answers, self.identity):
+            return
+        self._answers, self.identity = answers, identity
+        services, addresses = answers
+        write_runtime_file(_RECORD, {
+            "configuration": identity, "addresses": addresses,
+            "services": [[*service, *answer] for service, answer in services.items()]} if identity else {})
         self._endpoints = {service: count for service, (_port, count) in services.items()}
         wanted = {(service, port, address) for service, (port, _count) in services.items() for address in addresses}
         for _service, port, address in self._open - wanted:

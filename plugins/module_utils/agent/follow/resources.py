@@ -29,6 +29,10 @@ ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
 OPTIONAL_KINDS = ("ServiceCIDR",)
 
 _PROXY_NAME = "service.kubernetes.io/service-proxy-name"
+#: What the rules of kube-proxy need with any options.
+SERVICE_RESOURCES = (
+    RESOURCES["Service"]._replace(label_selector=f"!{_PROXY_NAME}"),
+    RESOURCES["EndpointSlice"]._replace(label_selector=f"!service.kubernetes.io/headless,!{_PROXY_NAME}"))
 
 
 def follows_cluster(configuration: Configuration) -> bool:
@@ -44,9 +48,7 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
             continue
         name = node_name_of(one.params.get("node_name"))
         if one.module == "kube_nat_chains":
-            resources["Service"] = RESOURCES["Service"]._replace(label_selector=f"!{_PROXY_NAME}")
-            resources["EndpointSlice"] = RESOURCES["EndpointSlice"]._replace(
-                label_selector=f"!service.kubernetes.io/headless,!{_PROXY_NAME}")
+            resources.update((resource.kind, resource) for resource in SERVICE_RESOURCES)
             resources.setdefault("Node", RESOURCES["Node"]._replace(field_selector=f"metadata.name={name}"))
             if one.params.get("mode") == NFTABLES:
                 resources["ServiceCIDR"] = RESOURCES["ServiceCIDR"]

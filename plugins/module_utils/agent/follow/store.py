@@ -93,7 +93,12 @@ class Store:
         """Return all objects, and when the changes since the last call were triggered in the cluster."""
         with self.changed:
             times, self._trigger_times, self._queued = self._trigger_times, [], None
-            return {kind: one.by_namespace() for kind, one in self.collections.items()}, times
+            return self.current(), times
+
+    def current(self) -> Objects:
+        """Return all objects."""
+        with self.changed:
+            return {kind: collection.by_namespace() for kind, collection in self.collections.items()}
 
     def note_change(self, kind: str, trigger: Trigger | None = None) -> None:
         """Note that an object has changed. The caller holds the lock ``changed``."""

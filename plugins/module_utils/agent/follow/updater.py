@@ -6,17 +6,16 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ...cluster.input import node_name_of
 from ...cluster.kinds import markers
 from ...finding import text_of
 from ...kube_proxy.arguments import ProxyParams
-from ...kube_proxy.module import health_check_addresses, provider_for
-from ...kube_proxy.objects.cluster import health_checks, read_namespaces
+from ...kube_proxy.module import provider_for
+from ...kube_proxy.objects.cluster import read_namespaces
 from ...memo import Memo
 from ...messages import join_first
 from ...netfilter.kernel.backend import CurrentRules
@@ -36,6 +35,7 @@ from ...state_dir import StateDir
 from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..modules import MODULES
+from .health_checks import Answers, answers_for
 from .resources import KINDS, Objects, follows_cluster
 
 KUBE_PROXY = "kube_nat_chains"
@@ -49,9 +49,8 @@ class Updated(NamedTuple):
     #: ``default/web:http: 2 chains changed``; empty if nothing had to change.
     summary: str
     seconds: float
-    #: Port and number of local endpoints of each Service with a health check, and the addresses that answer. None for
-    #: other modules than that of kube-proxy.
-    health_checks: tuple[Mapping[tuple[str, str], tuple[int, int]], Sequence[str]] | None
+    #: None for other modules than that of kube-proxy.
+    health_checks: Answers | None
 
 
 class ModuleUpdater:
@@ -70,7 +69,7 @@ class ModuleUpdater:
         #: another program has changed rules since the last comparison.
         self._fingerprints: list[object] = []
         self._warnings: set[str] = set()
-        self._health_checks: tuple[Mapping[tuple[str, str], tuple[int, int]], Sequence[str]] | None = None
+        self._health_checks: Answers | None = None
 
     def is_untouched(self) -> bool:
         """Return whether nobody has changed the rules since the last update."""
@@ -99,7 +98,7 @@ class ModuleUpdater:
         if context.node is not known:
             context.read_ahead()
         done = run(context, partial(self._build, options, needed, context),
-                   partial(guard.begin_write, self._state_dir, None, self._module))
+                   partial(guard.check_no_rollback, self._state_dir))
         self._known = KernelState(options.lock_timeout)
         for plan in done.plans:
             plan.hand_over(self._known)
@@ -135,8 +134,7 @@ class ModuleUpdater:
             return MODULES[self._module].build(params, [*chain(*namespaces.values()), *markers(objects)], context)
         self._memo.start_round()
         cluster = read_namespaces(namespaces, params.proxy_version, self._memo)
-        self._health_checks = (health_checks(cluster, node_name_of(params.node_name)),
-                               health_check_addresses(params, cluster, context))
+        self._health_checks = answers_for(params, cluster, context)
         return provider_for(params, cluster, [], context, self._memo)
 
     def _read_fingerprints(self) -> list[object]:

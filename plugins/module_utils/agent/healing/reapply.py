@@ -22,6 +22,9 @@ from ...stored.format import StateError
 from .. import last_applied
 from ..commit_confirm.later_changes import keeping_time
 from ..entry_records import write_records
+from ..follow.followed import FollowedObjects
+from ..follow.resources import needed_resources
+from ..followed_input import as_items, is_followed_node
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .markers import UNFINISHED_RESTORE, find_markers
@@ -33,13 +36,26 @@ def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: L
     """Run a module for each configuration, also after one has failed. Return False if any failed. Needs the lock."""
     write_runtime_file(UNFINISHED_RESTORE, {"unfinished": True})
     half_written: list[str] = []
-    results = [_reapply(state_dir, configuration, log, half_written) for configuration in configurations]
+    configurations = list(configurations)
+    # Runs on a followed node keep its cluster file, so the objects that the follower has saved are newer.
+    followed = FollowedObjects(state_dir, log).read(configurations) if is_followed_node(state_dir) else {}
+    results = [_reapply(state_dir, configuration, _objects_of(configuration, followed), log, half_written)
+               for configuration in configurations]
     if not half_written:
         write_runtime_file(UNFINISHED_RESTORE, {})
     return all(results)
 
 
-def _reapply(state_dir: StateDir, configuration: Configuration, log: Log, half_written: list[str]) -> bool:
+def _objects_of(configuration: Configuration, followed: dict[str, list[Any]]) -> list[Any] | None:
+    """Return the followed objects of a module; None if one of its kinds is missing, or if it follows none."""
+    needed = {resource.kind for resource in needed_resources([configuration])} if followed else set()
+    if not needed or not needed <= followed.keys():
+        return None
+    return as_items({kind: followed[kind] for kind in needed})
+
+
+def _reapply(state_dir: StateDir, configuration: Configuration, objects: list[Any] | None, log: Log,
+             half_written: list[str]) -> bool:
     """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
     module = configuration.module
     try:
@@ -48,7 +64,7 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log, half_w
         context = RunContext(params, MODULES[module].tables, applied_backends=configuration.backends())
         context.read_ahead()
         try:
-            done = run(context, partial(MODULES[module].build, params, None, context))
+            done = run(context, partial(MODULES[module].build, params, objects, context))
         finally:
             for warning in context.warnings:
                 log(f"{module}: warning: {text_of(warning)}")

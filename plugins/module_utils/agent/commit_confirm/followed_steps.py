@@ -1,0 +1,115 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps of a rollback on a followed node: the old options, with the follower's present objects.
+
+The rules in a snapshot have the endpoints of its time. They are restored only if these steps are not possible.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, NamedTuple
+
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...reconcile.context import RunContext
+from ...reconcile.result import RunResult
+from ...reconcile.run import run
+from ...state_dir import APPLIED, PENDING, StateDir
+from .. import last_applied
+from ..follow.resources import follows_cluster
+from ..follow.sharing import FollowerState, ask_follower
+from ..followed_input import as_items
+from ..last_applied import Configuration
+from ..modules import MODULES
+from .snapshot import Snapshot
+
+#: Seconds that a rollback waits for a follower that has just started.
+_LOADING_TIME = 10.0
+_RETRY_SECONDS = 0.1
+
+
+class FollowedStep(NamedTuple):
+    """The rollback of one module. False if the node has these rules."""
+
+    configuration: Configuration
+    objects: Sequence[Any]
+    #: The result in check mode.
+    planned: RunResult
+    #: The run deletes its own.
+    stale_flows: Sequence[FlowSelector] = ()
+    needs: Collection[str] = ()
+
+    def __bool__(self) -> bool:
+        return self.planned.changed
+
+    @property
+    def label(self) -> str:
+        """The module."""
+        return self.configuration.module
+
+    def names(self) -> list[str]:
+        """Return what the step changes."""
+        return [f"options of {self.label} with the present objects"] if self else []
+
+    def diff(self, limit: int) -> Sequence[DiffEntry]:
+        """Return the changes as a diff."""
+        return _run(self.configuration, self.objects, is_check=True, diff_limit=limit).diff if self else []
+
+    def carry_out(self, _notes: list[str]) -> list[str]:
+        """Plan again, because an earlier step may have changed a shared chain, and write."""
+        _run(self.configuration, self.objects, is_check=False)
+        return self.names()
+
+    def describe_remaining(self) -> str:
+        """Return what still differs after a failure, which has undone its own writes."""
+        return f"the rules of {self.label}"
+
+
+def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str]) -> list[FollowedStep]:
+    """Return a step for each of these modules that can be rolled back with the follower's objects."""
+    steps = []
+    for module in modules:
+        old = snapshot.applied.get(module) or snapshot.taken_over.get(module)
+        try:
+            new = last_applied.read(state_dir, PENDING, module) or last_applied.read(state_dir, APPLIED, module)
+            if old is None or not follows_cluster(old) or (new and _leaves_rules(old, new)):
+                continue
+            if (objects := _present_objects(module)) is not None:
+                steps.append(FollowedStep(old, objects, _run(old, objects, is_check=True)))
+        except (NetfilterError, ValueError, KeyError):
+            # The snapshot needs neither valid objects nor a configuration.
+            continue
+    return steps
+
+
+def _leaves_rules(old: Configuration, new: Configuration) -> bool:
+    """Return whether the new configuration has rules in a family or a backend that the old one does not look at."""
+    backends = new.backends()
+    return bool(new.families() - old.families()) or any(
+        backends.get(family, backend) != backend for family, backend in old.backends().items())
+
+
+def _present_objects(module: str) -> list[Any] | None:
+    """Return the newest objects that the node knows. They are outdated if the run has cut it off from the API."""
+    end = time.monotonic() + _LOADING_TIME
+    while (answer := ask_follower(module, with_objects=True)).objects is None:
+        if answer.state != FollowerState.LOADING or time.monotonic() > end:
+            return None
+        time.sleep(_RETRY_SECONDS)
+    return as_items(answer.objects)
+
+
+def _run(configuration: Configuration, objects: Sequence[Any], is_check: bool, diff_limit: int = 1) -> RunResult:
+    module = MODULES[configuration.module]
+    # The caller has decided which rules stay with kube-proxy or Felix.
+    options = replace(configuration.options_for_rerun(module.options), takeover=True, check_mode=is_check,
+                      diff_limit=diff_limit)
+    context = RunContext(options, module.tables, applied_backends=configuration.backends())
+    context.with_traffic = False
+    return run(context, partial(module.build, options, objects, context))

@@ -1,0 +1,63 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides from which objects the rules of each module are computed, and shares them with runs of the modules."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ..last_applied import Configuration
+from .resources import KINDS, Objects
+from .sharing import FollowerAnswer, FollowerState
+from .store import Store
+
+
+class ObjectsInForce:
+    """The objects of the last update of each module. A run that holds the lock gets exactly these."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._objects: dict[str, Objects] = {}
+        #: The cluster file of each module's configuration at the last update.
+        self._files: dict[str, str | None] = {}
+        #: For a module that has the objects of a controller: how many changes had arrived when that was noticed.
+        self._replaced: dict[str, int] = {}
+
+    def note(self, module: str, objects: Objects | None) -> None:
+        """Take the objects from which the rules of a module are computed; None if they are unknown."""
+        if objects is None:
+            self._objects.pop(module, None)
+        else:
+            self._objects[module] = objects
+
+    def has_newer_file(self, configuration: Configuration, kinds: Sequence[str]) -> bool:
+        """Return whether a run has written the objects of a controller because ours are outdated, and they still are.
+
+        A run with our objects keeps the cluster file of the configuration.
+        """
+        module, changes = configuration.module, sum(self._store.changes_of[kind] for kind in kinds)
+        if self._files.setdefault(module, configuration.cluster_sha256) != configuration.cluster_sha256:
+            self._files[module], self._replaced[module] = configuration.cluster_sha256, changes
+        # A change that arrives shows that a watch works again, before its problem ends.
+        if self._problem(kinds) and self._replaced.get(module) == changes:
+            return True
+        self._replaced.pop(module, None)
+        return False
+
+    def answer(self, module: str, with_objects: bool) -> FollowerAnswer:
+        """Return the response for a module whose kinds are watched."""
+        kinds = [kind for kind in KINDS[module] if kind in self._store.collections]
+        problem, is_complete = self._problem(kinds), self._store.is_complete(kinds)
+        state = FollowerState.CURRENT if is_complete else FollowerState.LOADING
+        objects = None
+        if with_objects and is_complete:
+            known = self._objects.get(module) or self._store.current()
+            objects = {kind: [item for items in known[kind].values() for item in items]
+                       for kind in kinds if kind in known}
+        return FollowerAnswer(FollowerState.OUTDATED if problem else state, problem, objects)
+
+    def _problem(self, kinds: Sequence[str]) -> str:
+        problems = {**dict.fromkeys(self._store.held_back(), "a list that lacks many objects is held back"),
+                    **{kind: text for kind, (_since, text) in self._store.problems().items()}}
+        return next((f"{kind}: {problems[kind]}" for kind in kinds if kind in problems), "")

@@ -1,0 +1,150 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Lets a module on a followed node use the follower's objects, so that the node has one source of endpoints.
+
+Such a run changes only options. The cluster file of its task still gives the kinds that the follower does not watch.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from ..cluster.input import cluster_objects
+from ..cluster.kinds import markers
+from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..node_state.state import NodeState
+from ..reconcile.node_rules import nftables_tables, read_node_rules
+from ..reconcile.states import ModuleOptions
+from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, has_run, is_running, read_runtime_file
+from ..state_dir import FOLLOW, StateDir
+from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
+from .installed_agent import agent_path, check_agent, reads_current_formats
+from .last_applied import Configuration, cluster_copy
+from .lock import locked
+
+#: Seconds for a follower that runs to load a very large cluster.
+_LOADING_TIME = 60.0
+#: Seconds for its service manager to start it again: after another version was installed, and after it has ended.
+_UPGRADE_TIME, _RESTART_TIME = 15.0, 5.0
+_RETRY_SECONDS = 0.1
+_CONSEQUENCE = ("So this run uses the objects of the controller, whose endpoints may be older than those of the "
+                "node's rules")
+
+
+class FollowedInput(NamedTuple):
+    """What a run gets from the follower."""
+
+    #: By kind. None if the run uses the objects of its task.
+    objects: dict[str, list[Any]] | None = None
+    #: Why it does that, although the node has a follower.
+    warning: str = ""
+
+    def merged(self, task: ModuleOptions, warnings: list[str]) -> Sequence[Any] | None:
+        """Return the objects in the task's cluster file, with the follower's in place of those of the same kinds."""
+        if self.objects is None:
+            return None
+        # The follower may watch only its own Node.
+        nodes = {item["metadata"]["name"] for item in self.objects.get("Node", ())}
+        kept = [item for item in cluster_objects(task, None, warnings) or ()
+                if not isinstance(item, dict) or item.get("kind") not in self.objects
+                or (item["kind"] == "Node" and (item.get("metadata") or {}).get("name") not in nodes)]
+        return [*kept, *as_items(self.objects)]
+
+
+def as_items(objects: dict[str, list[Any]]) -> list[Any]:
+    """Return objects by kind as the items of a cluster file. A kind without objects was read, and is empty."""
+    return [*(item for items in objects.values() for item in items), *markers(objects)]
+
+
+def is_followed_node(state_dir: StateDir) -> bool:
+    """Return whether the role ``follow`` is installed."""
+    return state_dir.exists(FOLLOW, "configuration.json")
+
+
+def may_be_followed(task: ModuleOptions) -> bool:
+    """Return whether the follower could write the rules of a task."""
+    has_cluster = task.state == "present" and bool(task.cluster) and task.exclusive and not task.saves
+    return has_cluster and not task.is_audit and is_followed_node(StateDir(task.state_dir))
+
+
+def wait_for_follower(state_dir: StateDir, module: str, may_write: bool) -> None:
+    """Wait for a follower that is starting. Call this without the lock, which the follower may need.
+
+    Raises ``OutdatedAgentError`` if the run may write, and the follower is of a release that shares no objects.
+    """
+    start = time.monotonic()
+    while (state := ask_follower(module, with_objects=False).state) in (FollowerState.LOADING, FollowerState.SILENT):
+        waited = time.monotonic() - start
+        if state == FollowerState.SILENT and _has_older_follower(state_dir):
+            if may_write:
+                check_agent(state_dir)
+            return
+        if waited > _LOADING_TIME or (state == FollowerState.SILENT and not _may_be_starting(state_dir, waited)):
+            return
+        time.sleep(_RETRY_SECONDS)
+
+
+def _has_older_follower(state_dir: StateDir) -> bool:
+    return is_running(FOLLOW) and not reads_current_formats(agent_path(state_dir))
+
+
+def _may_be_starting(state_dir: StateDir, waited: float) -> bool:
+    if not has_run(FOLLOW):
+        return False
+    with suppress(OSError):
+        if 0 <= time.time() - os.lstat(agent_path(state_dir)).st_mtime < _UPGRADE_TIME:
+            return True
+    # Only a follower that ends in order removes its status.
+    if is_running(FOLLOW) or read_runtime_file(FOLLOW_STATUS):
+        return waited < _RESTART_TIME
+    return bool(0 <= time.time() - read_runtime_file(FOLLOW_STOPPED).get("time", 0) < _RESTART_TIME)
+
+
+def followed_input(state_dir: StateDir, module: str) -> FollowedInput:
+    """Return the input for a run that holds the lock."""
+    answer = ask_follower(module, with_objects=True)
+    if answer.state == FollowerState.CURRENT:
+        return FollowedInput(answer.objects)
+    if answer.state == FollowerState.UNFOLLOWED:
+        return FollowedInput()
+    return FollowedInput(warning=f"nodenet-follow {_problem(state_dir, answer)}. {_CONSEQUENCE}")
+
+
+def _problem(state_dir: StateDir, answer: FollowerAnswer) -> str:
+    if answer.state == FollowerState.OUTDATED:
+        return f"has outdated objects ({answer.reason})"
+    if answer.state == FollowerState.LOADING:
+        return f"has not loaded the cluster within {_LOADING_TIME:g} seconds"
+    if _has_older_follower(state_dir):
+        return ("is of an older release, which shares no objects. A run that writes upgrades it first, and so does "
+                "metal.nodenet.follow")
+    return "does not answer" if is_running(FOLLOW) else "is stopped"
+
+
+def input_for_check(state_dir: StateDir, module: str, node: NodeState) -> FollowedInput:
+    """Return the input for a run in check mode, and read the rules that belong to it into a new node state.
+
+    The follower waits only while the rules are read, and not for the whole plan.
+    """
+    fact = f"followed input of {module}"
+    if fact not in node.facts:
+        wait_for_follower(state_dir, module, may_write=False)
+        with locked(state_dir, holder=None):
+            node.facts[fact] = followed = followed_input(state_dir, module)
+            for family in node.families() if followed.objects else ():
+                read_node_rules(node, family)
+                nftables_tables(node, family, [PROXY_TABLE])
+    return FollowedInput(*node.facts[fact])
+
+
+def with_stored_cluster(task: ModuleOptions, stored: Configuration, state_dir: StateDir) -> ModuleOptions:
+    """Return the options of a followed run with the node's cluster file, so that a newer one is no change."""
+    if stored.cluster_sha256 is None or not os.path.exists(path := cluster_copy(state_dir, stored.cluster_sha256)):
+        return task
+    return replace(task, cluster=path, cluster_sha256=stored.cluster_sha256)
