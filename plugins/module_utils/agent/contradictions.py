@@ -21,7 +21,7 @@ from .last_applied import Configuration
 
 
 def contradictions(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,
-                   stored: Configuration, new: Configuration, changes_rules: bool) -> Iterator[str]:
+                   stored: Configuration, new: Configuration) -> Iterator[str]:
     """Yield the warnings of a successful run, also in check mode.
 
     ``stored``: the last-applied configuration before the run. ``new``: that of the run, with its markers.
@@ -36,10 +36,7 @@ def contradictions(module: ModuleDefinition[ModuleOptions], detection: Detection
             yield (f"the last-applied configuration of {module.name} on this node still has the rules that this task "
                    f"removes. {_restorer(is_followed)}. Set remember: true to remove them from it, too.")
         return
-    if is_followed and changes_rules and detection.params.INPUTS and _differ_only_in_objects(stored, new):
-        yield (f"the service nodenet-follow computes the rules of {module.name} from the live cluster, so it undoes "
-               "what this task changes. Change the objects in the cluster, or remove the service with the role follow.")
-    elif not options.remember and _has_other_rules(module, detection, context, stored, new):
+    if not options.remember and _has_other_rules(module, detection, context, stored, new):
         yield (f"the last-applied configuration of {module.name} on this node has other rules than this task. "
                f"{_restorer(is_followed)}. Set remember: true to replace it with that of this task.")
     left_out = sorted(stored.families().difference(options.families)) if options.families else []
@@ -52,13 +49,6 @@ def _restorer(is_followed: bool) -> str:
     if is_followed:
         return "The service nodenet-follow restores them within seconds"
     return "The node agent restores them after a reboot, or as early as its next check for a flush"
-
-
-def _differ_only_in_objects(stored: Configuration, new: Configuration) -> bool:
-    before, after = stored.params or {}, new.params or {}
-    if not before.get("cluster") or not after.get("cluster"):
-        return False
-    return {**before, "cluster": None} == {**after, "cluster": None}
 
 
 def _has_other_rules(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,
@@ -81,7 +71,9 @@ def _has_other_rules(module: ModuleDefinition[ModuleOptions], detection: Detecti
         stored_params = stored.options_for_rerun(module.options)
         shared = [family for family in context.families() if family in (stored_params.families or [family])]
         new_params = detection.params.with_kept(new.kept or stored.kept or {})
-        return render(stored_params, None, shared) != render(new_params, detection.objects, shared)
+        # On a followed node, both have the objects of the follower in place of that file.
+        stored_objects = detection.objects if stored_params.cluster == new_params.cluster else None
+        return render(stored_params, stored_objects, shared) != render(new_params, detection.objects, shared)
     except (NetfilterError, ValueError, KeyError):
         # The node agent could not restore the rules of this run from such a configuration either.
         return True

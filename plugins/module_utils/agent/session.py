@@ -129,7 +129,7 @@ class _Session:
             if options.state == "present":
                 result = self._with_option_changes(result)
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
-                                                 self._configuration, bool(result.summary and result.summary.changed))
+                                                 self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result
 
     def _cache(self) -> ResultCache | None:

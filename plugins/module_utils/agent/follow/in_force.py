@@ -60,4 +60,5 @@ class ObjectsInForce:
     def _problem(self, kinds: Sequence[str]) -> str:
         problems = {**dict.fromkeys(self._store.held_back(), "a list that lacks many objects is held back"),
                     **{kind: text for kind, (_since, text) in self._store.problems().items()}}
-        return next((f"{kind}: {problems[kind]}" for kind in kinds if kind in problems), "")
+        kind = next(filter(problems.__contains__, kinds), "")
+        return f"{kind}: {problems[kind].removeprefix(f'{kind}: ')}" if kind else ""

@@ -1,0 +1,198 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs on a followed node change options. Its endpoints are the follower's, also under a guard and in a rollback."""
+
+from __future__ import annotations
+
+import json
+from contextlib import ExitStack
+
+import pytest
+from support.builders import endpoint_slice, kubernetes_node, service
+from support.cluster_api import cluster_api
+from support.fleet import Fleet
+from support.follower import ask, follower, write_options
+
+SLICES = "/apis/discovery.k8s.io/v1/endpointslices"
+OWN, SECOND = "192.0.2.11", "203.0.113.11"
+NODE = {**kubernetes_node("node-1"), "status": {"addresses": [{"type": "InternalIP", "address": OWN}]}}
+BALANCER = service(type="LoadBalancer", externalTrafficPolicy="Local", healthCheckNodePort=32100,
+                   ports=[{"name": "http", "port": 80, "nodePort": 30080}])
+
+
+def pod(number, node="node-1"):
+    return {**endpoint_slice(), "endpoints": [{"addresses": [f"10.244.1.{number}"], "nodeName": node}]}
+
+
+#: The controller always has this export.
+EXPORT = [NODE, BALANCER, pod(10)]
+
+
+class Site:
+    """A node that follows a cluster whose pod has moved since the export."""
+
+    def __init__(self, stack, agent, is_handover=False, **options):
+        self.agent, self.node, self.stack = agent, agent.node, stack
+        self.node.add_interface("eth1", [f"{SECOND}/24"])
+        folder = agent.folder.parent
+        self.api = stack.enter_context(cluster_api(self.node, folder / "pki"))
+        self.api.replace(EXPORT)
+        self.export = folder / "export.json"
+        self.export.write_text(json.dumps({"kind": "List", "items": EXPORT}))
+        self.run(remember=not is_handover, **options)
+        write_options(agent, folder / "pki")
+        self.program = stack.enter_context(follower(agent))
+        if is_handover:
+            self.program.wait_for_log("nothing to follow")
+            self.api.put(pod(11))
+        else:
+            self.move(11)
+
+    def run(self, **options):
+        result = self.node.module(**{"cluster": str(self.export), "remote_src": True, "node_name": "node-1",
+                                     "layout": "1.36", **self.agent.options, **options})
+        assert not result.get("failed"), result["msg"]
+        return result
+
+    def rules(self):
+        return self.node.save("ipv4") + self.node.exec("nft", "list", "ruleset")
+
+    def pods(self):
+        return [number for number in range(10, 20) if f"10.244.1.{number}" in self.rules()]
+
+    def move(self, number):
+        self.api.put(pod(number))
+        self.program.wait(lambda: self.pods() == [number])
+
+    def mark(self):
+        return [bit for bit in (12, 14) if f"{1 << bit:x}" in self.rules()]
+
+
+@pytest.fixture
+def make_site(nft_agent):
+    with ExitStack() as stack:
+        yield lambda **options: Site(stack, nft_agent, **options)
+
+
+@pytest.mark.guarantee(10)
+def test_a_guarded_run_and_its_rollback_keep_the_present_endpoints(make_site):
+    site = make_site()
+    assert [(result["changed"], result["followed"]) for result in (site.run(check=True), site.run())] == [
+        (False, True)] * 2
+    site.agent.armed()
+    site.run(guard="run-1", masquerade_bit=12)
+    assert (site.pods(), site.mark()) == ([11], [12])
+    site.move(12)
+    assert site.mark() == [12]
+    # The follower would soon correct old endpoints, so the result must show that none were written.
+    assert site.agent.guard("rolled_back", "run-1")["restored"] == [
+        "options of kube_nat_chains with the present objects"]
+    assert (site.pods(), site.mark()) == ([12], [14])
+    site.move(13)
+    assert site.mark() == [14]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
+def test_the_rollback_of_a_confirmed_change_of_the_mode_keeps_them(make_site, old, new):
+    site = make_site(mode=old)
+    site.agent.armed()
+    site.run(guard="run-1", mode=new)
+    site.agent.guard("confirmed", "run-1")
+    site.move(12)
+    assert site.agent.guard("rolled_back", "run-1", check=True, undo_confirmed=True)["diff"]
+    assert site.agent.guard("rolled_back", "run-1", undo_confirmed=True)["changed"]
+    assert (site.pods(), "table ip kube-proxy" in site.rules()) == ([12], old == "nftables")
+    site.move(13)
+
+
+@pytest.mark.slow
+def test_a_handover_follows_from_its_first_write_and_rolls_back_only_options(make_site):
+    site = make_site(is_handover=True)
+    site.agent.armed()
+    site.run(guard="run-1", masquerade_bit=12)
+    assert site.pods() == [11]
+    site.move(12)
+    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 200)
+    site.agent.guard("rolled_back", "run-1")
+    assert (site.pods(), site.mark(), site.agent.status()["applied"]) == ([12], [14], [])
+    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 0)
+
+
+@pytest.mark.slow
+def test_an_outdated_follower_leaves_the_objects_of_the_controller_until_it_gets_changes_again(make_site):
+    site = make_site()
+    site.api.errors[SLICES] = 401
+    site.api.disconnect()
+    site.program.wait_for_log("EndpointSlice: ")
+    site.export.write_text(json.dumps({"kind": "List", "items": [NODE, BALANCER, pod(15, node="node-2")]}))
+    result = site.run()
+    assert "nodenet-follow has outdated objects (" in str(result["warnings"])
+    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 503)
+    assert (site.pods(), result.get("followed")) == ([15], None)
+    del site.api.errors[SLICES]
+    site.move(16)
+
+
+@pytest.mark.slow
+def test_a_restarted_follower_answers_health_checks_without_the_api_and_under_a_guard(make_site):
+    site = make_site()
+    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 200)
+    site.api.put(pod(12, node="node-2"))
+    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 503)
+    site.agent.armed()
+    site.program.process.kill()
+    site.program.process.wait()
+    site.api.errors[SLICES] = 500
+    with follower(site.agent) as program:
+        program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0])
+        assert json.loads(ask(site.node, 32100, "/", host=OWN)[1])["localEndpoints"] == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("mode", "on_second"), [("nftables", 0), ("iptables", 200)])
+def test_health_checks_answer_on_the_addresses_of_node_ports(make_site, mode, on_second):
+    site = make_site(mode=mode)
+    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 200)
+    assert ask(site.node, 32100, "/", host=SECOND)[0] == on_second
+
+
+@pytest.mark.slow
+def test_a_flush_without_the_follower_is_healed_with_its_last_objects(make_site):
+    site = make_site()
+    site.program.process.terminate()
+    site.program.process.wait()
+    site.node.iptables("-t", "nat", "-F")
+    site.agent.ok("heal")
+    assert site.pods() == [11]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["apply", "role"])
+def test_a_plan_shows_only_options_and_outlasts_moving_pods(make_site, tmp_path, way):
+    site = make_site()
+    fleet = Fleet(tmp_path, {"node-1": site.node}, node_cluster="export.json", node_name="node-1", nodenet_dir="out",
+                  node_prerequisites=False, persistence_units="never", kube_nat_layout="1.36", node_refuse=["losses"],
+                  kube_nat_masquerade_all=True)
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
+    state = {"node_state_dir": str(site.agent.folder)}
+    review, plan, write = (["metal.nodenet.plan"], "out/plan.json", "metal.nodenet.apply")
+    if way == "role":
+        review, plan, write = (["site.yml", "--check"], "out/review.json", "site.yml")
+    # The export even lacks the Service, which would be a loss.
+    site.export.write_text(json.dumps({"kind": "List", "items": [NODE, service("other", clusterIP="10.96.0.9"),
+                                                                 endpoint_slice(service_name="other")]}))
+    fleet.run(*review, **state).ok()
+    assert [entry["title"] for entry in fleet.read(plan)["entries"]] == ["kube_nat_masquerade_all"]
+    site.move(12)
+    site.export.write_text(json.dumps({"kind": "List", "items": EXPORT}))
+    fleet.run(write, nodenet_plan=plan, kube_nat_masquerade_bit=12, **state).failed("masquerade_bit has changed")
+    assert fleet.run(write, nodenet_plan=plan, **state).ok().changed()
+    assert site.pods() == [12]
+    assert not fleet.run(write, **state).ok().changed()
+    site.program.process.terminate()
+    site.program.process.wait()
+    text = fleet.run(write, node_refuse=[], **state).ok().text
+    assert site.pods() == [10]
+    assert "nodenet-follow is stopped. So this run uses the objects of the controller" in " ".join(text.split())
