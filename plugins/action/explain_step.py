@@ -173,7 +173,8 @@ class ActionModule(ActionBase):
         if node in progress.requests:
             progress.results[node] = self._send(progress.requests.pop(node))
             return {}
-        result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question)))
+        state_dir = audit_options(KUBE_PROXY, self._variables_of(node)).values.get("state_dir")
+        result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question, state_dir)))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,
@@ -198,11 +199,13 @@ class ActionModule(ActionBase):
         except AnsibleError as error:
             return {"failed": True, "unreachable": isinstance(error, AnsibleConnectionFailure), "msg": error.message}
 
+    def _variables_of(self, node: str) -> Variables:
+        host = self._host_of(node)
+        return Variables.of_task(self, self._variables["hostvars"][host] if host else self._variables)
+
     def _params_of(self, node: str) -> ProxyParams:
         """Return the options of kube-proxy that an audit of this node would get from its variables."""
-        host = self._host_of(node)
-        variables = Variables.of_task(self, self._variables["hostvars"][host] if host else self._variables)
-        options = audit_options(KUBE_PROXY, variables)
+        options = audit_options(KUBE_PROXY, self._variables_of(node))
         try:
             return proxy_params(options.values)
         except ValueError as error:

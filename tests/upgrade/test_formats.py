@@ -41,6 +41,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.follower import FollowerHealth
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import HealthAnswer
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -128,7 +129,7 @@ def current_formats(folder):
                                                *Neighbour._fields, *FdbEntry._fields, *CurrentSet._fields,
                                                *keys(captured)])
     found[formats.COLLECTED_NODE.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (
-        Workloads, Pod, ContainerPort, Policy, Listener, PodSockets, HealthAnswer))
+        Workloads, Pod, ContainerPort, Policy, Listener, PodSockets, HealthAnswer, FollowerHealth))
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 

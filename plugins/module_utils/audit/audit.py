@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
+from ..diagnosis.followed_node import describe_follower, fix_for_follower, follower_of_services
 from ..diagnosis.summary import Summary
 from ..finding import NOTE, WARNING, Code, Finding, Message, text_of
 from ..kube_proxy.module import KUBE_NAT_CHAINS
@@ -17,8 +18,8 @@ from ..netfilter.plan.tables import RULE_IN_FRONT
 from ..node_state.from_files import SavedState
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import PlanSummary
-from ..reconcile.differences import Differences
-from ..reconcile.drift import findings_of
+from ..reconcile.differences import STALE, Differences
+from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
 from ..reconcile.result import SUMMARY, RunResult
 from .changes import Changes, services_in
 from .comparison import Compared, Comparison
@@ -50,14 +51,21 @@ class ModuleAudit(NamedTuple):
     unmatched: Unmatched | None = None
     #: What the checks across nodes get.
     summary: Summary | None = None
+    #: Replaces the fix of stale rules, and of the connections that they break.
+    fix_if_stale: str = ""
 
     @property
     def findings(self) -> list[Finding]:
         """The findings of the comparison, and those of the diagnosis."""
         is_evaluated = self.module == KUBE_NAT_CHAINS.name and all(
             finding.code != NOT_DIAGNOSED.name for finding in self.diagnosis)
-        return [*(finding for finding in findings_of(self.module, self.result)
+        return [*(self._with_fix(finding) for finding in findings_of(self.module, self.result)
                   if not is_evaluated or finding.code != RULE_IN_FRONT.name), *dict.fromkeys(self.diagnosis)]
+
+    def _with_fix(self, finding: Finding) -> Finding:
+        if self.fix_if_stale and finding.code in (RULES_STALE.name, NOT_DELIVERED.name):
+            return finding._replace(fix=self.fix_if_stale)
+        return finding
 
     @property
     def alarms(self) -> set[str]:
@@ -95,6 +103,7 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
                     default=None)
     audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
+    audits = [_with_follower(audited, node) for audited in audits]
     if audits and (unreported := _unreported(node.warnings, audits)):
         audits[0] = _with_warnings(audits[0], unreported)
     if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
@@ -103,6 +112,17 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     warning = CHANGES_UNKNOWN.finding(
         f"the differences may be changes of the cluster during the audit: {changes.problem}")
     return [_with_warnings(audited, [warning]) for audited in audits]
+
+
+def _with_follower(audited: ModuleAudit, node: NodeState) -> ModuleAudit:
+    """Return an audit that explains stale rules with nodenet-follow, if that has replaced kube-proxy."""
+    follower, differences = follower_of_services(node), audited.result.differences
+    if not follower or not differences or STALE not in differences.kinds:
+        return audited
+    # The finding about the follower has its reason.
+    differences = differences._replace(proxy=describe_follower(follower._replace(reason="")), last_sync=None)
+    return audited._replace(result=audited.result._replace(differences=differences),
+                            fix_if_stale=fix_for_follower(follower))
 
 
 def _unreported(warnings: Sequence[str], audits: Sequence[ModuleAudit]) -> list[str]:

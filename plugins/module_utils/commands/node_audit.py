@@ -30,10 +30,12 @@ from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
 from ..node_state.inside_pods import read_pods
+from ..node_state.parts.follower import FOLLOWER
 from ..node_state.parts.health_checks import ask_health_checks
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
-from ..state_dir import StateDir
+from ..state_dir import DEFAULT_PATH, StateDir
+from .follower_health import read_follower
 from .privileges import lacks_net_admin
 
 #: What a copy of the node's state has besides the parts of ``node_state``.
@@ -69,6 +71,8 @@ class AuditRequest(NamedTuple):
     health_ports: Sequence[int] = ()
     #: The addresses of pods whose routes and rules are read, each with its UID or an empty text.
     pods: Mapping[str, str] = {}
+    #: The state directory, for a request that has no module to tell it.
+    state_dir: str = DEFAULT_PATH
 
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
@@ -132,6 +136,9 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
 
 
 def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
+    state_dirs = [params["state_dir"] for params in request.modules.values() if not params["saves"]]
+    if not request.states and (state_dirs or not request.modules):
+        kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
     if request.health_ports:

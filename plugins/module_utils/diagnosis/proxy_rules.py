@@ -21,10 +21,11 @@ from ..trace.model.values import LOOPBACK
 from .cause import NOT_DIAGNOSED, Cause, Status
 from .clients import OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, drop_of
+from .followed_node import fix_for_follower, follower_of_services
 from .frontends import CLUSTER_IP, EXTERNAL_IP, NODE_PORT
 from .intent import Intent, endpoint_of, refusal
 from .networks.all_cnis import without_leftovers
-from .view import LOCAL_POD
+from .view import LOCAL_POD, NodeView
 
 OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
                    "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",
@@ -32,7 +33,12 @@ OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
 REDIRECTED = Code("redirected", NOTE, "a rule sends requests to the node itself, or takes an external IP",
                   "Delete the rule, unless it belongs to a proxy or a load balancer")
 
-_CHECK_PROXY = "Check that kube-proxy runs there and reaches the API server. metal.nodenet.verify shows what differs"
+
+def _fix_for_writer(view: NodeView) -> str:
+    """Return the fix for wrong rules of services, which names the program that is meant to write them."""
+    follower = follower_of_services(view.state)
+    fix = fix_for_follower(follower) if follower else "Check that kube-proxy runs there and reaches the API server"
+    return f"{fix}. metal.nodenet.verify shows what differs"
 
 
 def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
@@ -90,14 +96,14 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
         refused = refusal(intent, source)
         if refused:
             return refused._replace(step=step)
-        return _on_loopback(exchange, intent) or drop._replace(code=NOT_DELIVERED, fix=_CHECK_PROXY)
+        return _on_loopback(exchange, intent) or drop._replace(code=NOT_DELIVERED, fix=_fix_for_writer(view))
     is_local = exchange.request.is_local
     if endpoint_of(view, branch.packets, intent.endpoints or ()):
         return None
     if branch.original:
         return Cause(NOT_DELIVERED, f"requests go to {_target(exchange, intent)}, which is not an endpoint of the "
                      "Service", exchange.last_step(DNAT), "because of", Status.UNKNOWN if is_local else Status.FAILS,
-                     fix=_CHECK_PROXY)
+                     fix=_fix_for_writer(view))
     if not is_local and intersect(branch.packets.destination, view.node_addresses):
         # The node that has the address translates it.
         return None
@@ -109,9 +115,11 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
 
 def _untranslated(exchange: Exchange, intent: Intent) -> Cause:
     kind = intent.frontend_kind
-    hint = ". Also check kube-proxy's option nodePortAddresses" if kind == NODE_PORT else ""
+    option = ("the option nodeport_addresses" if follower_of_services(intent.view.state)
+              else "kube-proxy's option nodePortAddresses")
+    hint = f". Also check {option}" if kind == NODE_PORT else ""
     return _on_loopback(exchange, intent) or Cause(NOT_DELIVERED, f"no rule translates the {kind}",
-                                                   fix=_CHECK_PROXY + hint)
+                                                   fix=_fix_for_writer(intent.view) + hint)
 
 
 def unmasqueraded(exchange: Exchange, intent: Intent) -> Cause | None:

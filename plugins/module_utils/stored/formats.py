@@ -92,7 +92,8 @@ FAILED_ATTEMPTS = Format("failed attempts")
 #: Version 3 lists the tables that have native rules.
 #: Version 4 adds parts and fields as version 2 does, such as WireGuard peers and BGP sessions.
 #: Version 5 adds the options of the last run to the facts about earlier runs.
-COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict])
+#: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.

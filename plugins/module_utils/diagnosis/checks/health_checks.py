@@ -13,6 +13,7 @@ from ...netfilter.kernel.programs import PROXY_PROGRAMS
 from ...node_state.parts.health_checks import HEALTH_ANSWERS, HealthAnswer, ask_health_checks
 from ..cause import NOT_DIAGNOSED, Cause, Status
 from ..check import Check, Hop
+from ..followed_node import fix_for_follower, follower_of_services
 from ..frontends import LOAD_BALANCER_IP
 from ..view import NodeView
 
@@ -29,7 +30,7 @@ _OK = 200
 def _cause(view: NodeView, port: ServicePort, answer: HealthAnswer | None, has_endpoints: set[bool]) -> Cause | None:
     """``has_endpoints``: whether the node has ready ones, in each family. The server of any family can answer."""
     avoided = ", so load balancers that ask it avoid this node"
-    code = HEALTH_CHECK
+    code, follower = HEALTH_CHECK, follower_of_services(view.state)
     if answer is None:
         code, text = NOT_DIAGNOSED, "was not asked"
     elif not answer.is_listening:
@@ -42,10 +43,11 @@ def _cause(view: NodeView, port: ServicePort, answer: HealthAnswer | None, has_e
         text = ("reports endpoints, but this node has none, so load balancers send connections that it drops"
                 if answer.endpoints else f"reports no endpoint, but there is one{avoided}")
     elif answer.endpoints and answer.status != _OK:
-        text = f"reports that kube-proxy is not healthy{avoided}"
+        text = f"reports that {'nodenet-follow' if follower else 'kube-proxy'} is not healthy{avoided}"
     else:
         return None
-    return Cause(code, f"the health check node port {text}", outcome=Status.WORKS)
+    fix = fix_for_follower(follower) if follower and answer else ""
+    return Cause(code, f"the health check node port {text}", outcome=Status.WORKS, fix=fix)
 
 
 def _causes(view: NodeView) -> Iterator[tuple[ServicePort, Cause]]:

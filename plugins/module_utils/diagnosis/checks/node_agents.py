@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Warns about a Node that is not ready, and about one whose kube-proxy or CNI agent is gone."""
+"""Warns about a Node that is not ready, and about one whose kube-proxy, follower or CNI agent is gone."""
 
 from __future__ import annotations
 
@@ -9,9 +9,11 @@ from collections.abc import Iterator
 
 from ...finding import WARNING, Code, Finding
 from ...netfilter.kernel.programs import PROXY_PROGRAMS
+from ...node_state.parts.follower import FOLLOWER, FollowerFault
 from ...node_state.parts.host import earlier_runs_fact
 from ..cause import Cause, Status
 from ..check import Check
+from ..followed_node import describe_follower, fix_for_follower, follower_of_services
 from ..networks.all_cnis import AGENTS, KUBELET
 from ..summary import Fact
 from ..view import NodeView
@@ -19,20 +21,26 @@ from ..view import NodeView
 NODE_NOT_READY = Code("node-not-ready", WARNING, "the Node is not ready, so its pods are removed from their Services",
                       "Read its conditions with kubectl describe node, and the log of its kubelet")
 AGENT_GONE = Code(
-    "agent-gone", WARNING, "kube-proxy or the CNI's agent does not run, so rules or routes no longer follow the "
-    "cluster", "Start its pod or service on this node, and read why it has ended")
+    "agent-gone", WARNING, "kube-proxy or the CNI's agent does not run, or [nodenet-follow does not "
+    "work](checks.md#nodes-with-nodenet-follow), so rules or routes no longer follow the cluster",
+    "Start its pod or service on this node, and read why it has ended")
 #: Whether each program that the node needs runs, by its title.
 AGENTS_TOPIC = "agents"
 _PROXY = "kube-proxy"
+_CONSEQUENCE = "so the node no longer follows changes of the cluster"
 
 
 def agent_gone(title: str) -> Finding:
     """Return the finding about a program that does not run."""
-    return AGENT_GONE.finding(f"{title} does not run, so the node no longer follows changes of the cluster")
+    return AGENT_GONE.finding(f"{title} does not run, {_CONSEQUENCE}")
 
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     yield from (cause.finding() for cause in _readiness(view))
+    follower = view.state.read(FOLLOWER)
+    if follower and follower.fault != FollowerFault.NONE:
+        finding = AGENT_GONE.finding(f"{describe_follower(follower)}, {_CONSEQUENCE}")
+        yield finding._replace(fix=fix_for_follower(follower))
     if not view.state.has(AGENTS):
         return
     running = dict(_needed_programs(view))
@@ -45,7 +53,7 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
 def _needed_programs(view: NodeView) -> Iterator[tuple[str, bool]]:
     """Yield the title of each program, and whether it runs."""
     last_applied, *_others = view.state.facts.get(earlier_runs_fact("kube_nat_chains"), ({}, ()))
-    if view.has_own_rules and not last_applied:
+    if view.has_own_rules and not last_applied and not follower_of_services(view.state):
         yield _PROXY, bool(view.state.programs(PROXY_PROGRAMS))
     cni = view.network.cni
     if cni.agents:

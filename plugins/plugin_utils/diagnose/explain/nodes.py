@@ -54,12 +54,13 @@ def proxy_params(options: Mapping[str, Any]) -> ProxyParams:
     return ProxyParams.from_params(checked.validated_parameters, check_mode=True)
 
 
-def state_request(question: Question) -> AuditRequest:
-    """Return the request that reads a node for a question."""
+def state_request(question: Question, state_dir: str | None = None) -> AuditRequest:
+    """Return the request that reads a node for a question. ``state_dir``: that of the node, if it is set."""
     port = question.frontend.service.health_check_node_port if question.frontend.service else 0
     addresses, uids = [question.address, *(endpoint.ip for endpoint in question.endpoints.values())], question.uids
     return STATE_REQUEST._replace(health_ports=[port] if port and not question.source.node else (),
-                                  pods={address: uids.get(address, "") for address in addresses if address})
+                                  pods={address: uids.get(address, "") for address in addresses if address},
+                                  state_dir=state_dir or STATE_REQUEST.state_dir)
 
 
 def open_node(question: Question, node: str, state: NodeState, given: ProxyParams) -> OpenedNode:

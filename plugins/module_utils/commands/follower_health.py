@@ -1,0 +1,98 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads on a node whether nodenet-follow does its work, for the audit. It changes nothing."""
+
+from __future__ import annotations
+
+import fcntl
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from ..agent.commit_confirm.guard import configurations_in_force
+from ..agent.follow.options import read_options
+from ..agent.follow.resources import KINDS, follows_cluster
+from ..agent.follow.sharing import FollowerAnswer, FollowerState, ask_follower
+from ..agent.followed_input import is_followed_node
+from ..kube_proxy.module import KUBE_NAT_CHAINS
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.programs import PROXY_PROGRAMS, node_path
+from ..node_state.parts.follower import FollowerFault, FollowerHealth
+from ..node_state.state import NodeState
+from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, runtime_path
+from ..state_dir import FOLLOW, StateDir
+
+#: Seconds for which a fault must last. systemd restarts the follower after 2, and a watch after a failure takes 2.
+_GRACE_TIME = 5.0
+_RETRY_SECONDS = 0.25
+#: Seconds that one update of a very large cluster can take.
+_UPDATE_TIME = 60.0
+_PROXY = KUBE_NAT_CHAINS.name
+
+
+def read_follower(node: NodeState, path: str) -> FollowerHealth | None:
+    """Return the value of the part ``FOLLOWER``. ``path``: the state directory. A fault delays this by some seconds."""
+    try:
+        state_dir = StateDir(node_path(path))
+        if not is_followed_node(state_dir) or node.programs(PROXY_PROGRAMS):
+            return None
+        modules = {applied.module for applied in configurations_in_force(state_dir) if follows_cluster(applied)}
+    except NetfilterError:
+        # The run that reads the last-applied configuration reports a damaged state directory.
+        return None
+    if not modules:
+        return FollowerHealth(FollowerFault.IDLE if _is_running() else FollowerFault.STOPPED)
+    deadline = time.monotonic() + _GRACE_TIME
+    while True:
+        fault, reason = _fault(state_dir, _PROXY in modules)
+        if fault == FollowerFault.NONE or time.monotonic() >= deadline or _has_stopped_long_ago(fault):
+            return FollowerHealth(fault, reason, _PROXY in modules)
+        time.sleep(_RETRY_SECONDS)
+
+
+def _is_running() -> bool:
+    """Return whether the follower holds its lock. Unlike ``is_running``, this also works in a pod."""
+    try:
+        with open(node_path(runtime_path(FOLLOW)), "rb") as file:
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
+
+
+def _has_stopped_long_ago(fault: FollowerFault) -> bool:
+    stopped: float = read_runtime_file(FOLLOW_STOPPED).get("time", time.time())
+    return fault == FollowerFault.STOPPED and time.time() - stopped > _GRACE_TIME
+
+
+def _fault(state_dir: StateDir, replaces_proxy: bool) -> tuple[FollowerFault, str]:
+    """Return the present fault, and the follower's words for it."""
+    try:
+        options = read_options(state_dir)
+    except NetfilterError as error:
+        return FollowerFault.FAILING if _is_running() else FollowerFault.STOPPED, str(error)
+    if not _is_running():
+        return FollowerFault.KILLED if read_runtime_file(FOLLOW_STATUS) else FollowerFault.STOPPED, ""
+    # The question would start the watches for services in a follower that has none.
+    answer = ask_follower(_PROXY, with_objects=False) if replaces_proxy else FollowerAnswer(FollowerState.SILENT)
+    if answer.state == FollowerState.LOADING:
+        # A status is that of the process before.
+        return FollowerFault.NONE, ""
+    status = read_runtime_file(FOLLOW_STATUS)
+    if reason := _why_outdated(answer, status):
+        return FollowerFault.OUTDATED, reason
+    if errors := status.get("errors"):
+        return FollowerFault.FAILING, ": ".join(filter(None, min(errors.items())))
+    if status and time.time() - status.get("updated", 0) > 2 * options.sync_period + _UPDATE_TIME:
+        return FollowerFault.STUCK, ""
+    return FollowerFault.NONE, ""
+
+
+def _why_outdated(answer: FollowerAnswer, status: Mapping[str, Any]) -> str:
+    """Return the first problem of a watch. The status can be a sync period old, so an answer overrules it."""
+    if answer.state == FollowerState.OUTDATED:
+        return answer.reason
+    current = KINDS[_PROXY] if answer.state == FollowerState.CURRENT else ()
+    return next((f"{kind}: {text}" for kind, (_since, text) in status.get("outdated", {}).items()
+                 if kind not in current), "")
