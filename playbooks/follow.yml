@@ -19,6 +19,14 @@
     fleet_api: >-
       {{ query('nodenet_variable', 'nodenet_cluster_api')[0] if nodenet_cluster_api | default(none) is not none
          else nodenet_inventory_cluster.api | default({}, true) }}
+    # While the token is being replaced, the account has two Secrets.
+    fleet_newest_secret: >-
+      {%- set own = [{}] -%}
+      {%- for secret in fleet_secrets.resources | default([]) | sort(attribute='metadata.creationTimestamp')
+          if secret.metadata.annotations['kubernetes.io/service-account.name'] == 'nodenet-follow' -%}
+      {%- set _ = own.append(secret) -%}
+      {%- endfor -%}
+      {{ own | last }}
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -58,4 +66,4 @@
         follow_state_dir: "{{ fleet_follow_dir }}"
         follow_conntrack_timeouts: "{{ fleet_timeouts }}"
         # Check mode creates no token. An empty one would select the credentials of the kubeconfig.
-        follow_token: "{{ fleet_token or fleet_secret.resources[0].data.token | default('') | b64decode or 'unset' }}"
+        follow_token: "{{ fleet_token or fleet_newest_secret.data.token | default('') | b64decode or 'unset' }}"

@@ -1,5 +1,5 @@
 ---
-# Creates the service account of the role follow, and reads its Secret into fleet_secret.
+# Creates the service account of the role follow, and reads the Secrets with its tokens into fleet_secrets.
 
 - name: Check that a kubeconfig file names the cluster
   ansible.builtin.assert:
@@ -51,18 +51,25 @@
       kubernetes.core.k8s:
         definition: "{{ fleet_objects | rejectattr('kind', '==', 'Secret') }}"
 
-    - name: Create the Secret nodenet-follow in kube-system
+    - name: Look for tokens of the account
+      kubernetes.core.k8s_info: &token_secrets
+        kind: Secret
+        namespace: kube-system
+        field_selectors: [type=kubernetes.io/service-account-token]
+      register: fleet_secrets
+      no_log: true
+
+    # If the cluster signs with an RSA key, a Secret with the name of a deleted one gets the revoked token again.
+    - name: Create the Secret nodenet-follow in kube-system, unless the account has one
       kubernetes.core.k8s:
         definition: "{{ fleet_objects | selectattr('kind', '==', 'Secret') }}"
+      when: fleet_newest_secret | length == 0
       no_log: true
 
     - name: Wait until the controller manager has written the token
-      kubernetes.core.k8s_info:
-        kind: Secret
-        namespace: kube-system
-        name: nodenet-follow
-      register: fleet_secret
-      until: ansible_check_mode or fleet_secret.resources[0].data.token is defined
+      kubernetes.core.k8s_info: *token_secrets
+      register: fleet_secrets
+      until: ansible_check_mode or fleet_newest_secret.data.token is defined
       retries: 30
       delay: 2
       no_log: true
