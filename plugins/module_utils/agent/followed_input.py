@@ -17,7 +17,6 @@ from typing import Any, NamedTuple
 
 from ..cluster.input import cluster_objects
 from ..cluster.kinds import markers
-from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
 from ..reconcile.states import ModuleOptions
@@ -33,6 +32,8 @@ _LOADING_TIME = 60.0
 #: Seconds for its service manager to start it again: after another version was installed, and after it has ended.
 _UPGRADE_TIME, _RESTART_TIME = 15.0, 5.0
 _RETRY_SECONDS = 0.1
+#: The modules of Calico load no code of kube-proxy, which also has this name.
+_PROXY_TABLE = "kube-proxy"
 _CONSEQUENCE = ("So this run uses the objects of the controller, whose endpoints may be older than those of the "
                 "node's rules")
 
@@ -139,7 +140,7 @@ def input_for_check(state_dir: StateDir, module: str, node: NodeState) -> Follow
             node.facts[fact] = followed = followed_input(state_dir, module)
             for family in node.families() if followed.objects else ():
                 read_node_rules(node, family)
-                nftables_tables(node, family, [PROXY_TABLE])
+                nftables_tables(node, family, [_PROXY_TABLE])
     return FollowedInput(*node.facts[fact])
 
 

@@ -226,6 +226,7 @@ class _Session:
         # The agent of an older release could no longer read the snapshot.
         if armed is None or new is None or new.params is None or not reads_current_formats(armed.agent):
             return
+        # This loads the code of all modules.
         from .commit_confirm.snapshot import note_taken_over
 
         observed = self._module.observed_changes(self._params, self._context.node, result.plans)

@@ -170,9 +170,8 @@ class NodeModules:
         if len(changing) > 1 and not joint:
             return dict(results)
         causes = self.command("causes", {
+            **_edits_in(changing),
             "runs": [{"module": name, "options": _for_outlook(self.sent[name])} for name in changing],
-            "option_changes": {name: result.get("option_changes") or [] for name, result in changing.items()},
-            "followed": [name for name, result in changing.items() if result.get("followed")],
             "is_joint": bool(joint), "compares_all": bool(joint and joint["complete"])})
         if causes.get("failed"):
             causes = {"unfinished": error_of(causes)}
@@ -247,6 +246,12 @@ def _has_only_other_endpoints(changing: Mapping[str, Mapping[str, Any]]) -> bool
         return False
     return traffic["complete"] and 0 < traffic["count"] == len(traffic["changes"]) and all(
         Effect.ENDPOINTS in change["effects"] and not change["loss"] for change in traffic["changes"])
+
+
+def _edits_in(changing: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
+    """Return what the search for causes needs of the modules' results."""
+    return {"option_changes": {name: result.get("option_changes") or [] for name, result in changing.items()},
+            "followed": [name for name, result in changing.items() if result.get("followed")]}
 
 
 def _for_outlook(sent: Mapping[str, Any]) -> dict[str, Any]:

@@ -142,4 +142,6 @@ def test_a_program_without_rules_starts_to_follow_after_apply(nft_agent: Agent, 
         with follower(nft_agent) as program:
             program.wait_for_log("nothing to follow")
             apply_cluster(nft_agent, cluster("old"))
+            assert "10.244.9.9" in nft_agent.node.save("ipv4")
+            api.put(endpoint_slice("10.244.9.8", name="old0-a", service_name="old0"))
             program.wait_for_log("default/old0:http")

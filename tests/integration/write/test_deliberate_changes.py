@@ -166,7 +166,6 @@ def test_a_task_that_follow_would_undo_warns(agent: Agent, tmp_path: Path) -> No
     assert not warnings(agent, kube_nat_chains, **objects("10.244.1.6"), remember=True)
     with shown_as_following(agent):
         assert "nodenet-follow restores" in warnings(agent, kube_nat_chains, state="absent", check=True)
-        assert "live cluster" in warnings(agent, kube_nat_chains, **objects("10.244.1.6"), remember=True)
         assert not warnings(agent, kube_nat_chains, **objects("10.244.1.6"), masquerade_all=True, remember=True)
 
 

@@ -274,22 +274,12 @@ class _Follower:
                 self._watch(configurations)
                 self._forget_other_modules()
                 # A list that arrives after this is not in the objects that the modules get.
-                missing = set(self._store.missing())
-                replaced = [one for one in configurations
-                            if self._in_force.has_newer_file(one, self._kinds[one.module])]
-                waiting = [one for one in configurations
-                           if one in replaced or missing.intersection(self._kinds[one.module])]
+                waiting, unknown = self._waiting_modules(configurations)
                 complete = [one for one in configurations if one not in waiting]
                 compare = compare or check and self._must_compare(complete, started)
                 objects, trigger_times = self._store.take()
                 self._trigger_times += trigger_times
-                for one in complete:
-                    self._report(one.module, self._update_module(one, objects, compare))
-                    if self._stopped.is_set() and one.module in self._errors:
-                        break
-                unknown = (missing - self._resumed).union(*(self._kinds[one.module] for one in replaced))
-                for one in waiting:
-                    self._in_force.note(one.module, None)
+                self._update_modules(complete, objects, compare)
                 if not any(one.module == KUBE_PROXY and follows_cluster(one) for one in complete):
                     self._answer_for_rules(configurations)
                 if check:
@@ -313,6 +303,26 @@ class _Follower:
         write_runtime_file(FOLLOW_STATUS, {"updated": time.time(), "errors": self._errors,
                                            "held_back": self._store.held_back(),
                                            "waiting_for": self._store.missing(), "outdated": self._store.problems()})
+
+    def _waiting_modules(self, configurations: Sequence[Configuration]) -> tuple[list[Configuration], set[str]]:
+        """Return the modules whose rules may be newer than our objects, and the kinds whose objects are unknown."""
+        missing = set(self._store.missing())
+        waiting, unknown = [], missing - self._resumed
+        for configuration in configurations:
+            kinds = self._kinds[configuration.module]
+            has_newer_file = self._in_force.has_newer_file(configuration, kinds)
+            if has_newer_file:
+                unknown.update(kinds)
+            if has_newer_file or missing.intersection(kinds):
+                waiting.append(configuration)
+                self._in_force.note(configuration.module, None)
+        return waiting, unknown
+
+    def _update_modules(self, configurations: Sequence[Configuration], objects: Objects, compare: bool) -> None:
+        for configuration in configurations:
+            self._report(configuration.module, self._update_module(configuration, objects, compare))
+            if self._stopped.is_set() and configuration.module in self._errors:
+                break
 
     def _forget_other_modules(self) -> None:
         """Drop what is known about modules that no longer have a configuration, as after the rollback of a handover."""
