@@ -66,9 +66,9 @@ def _measure(one: Node, size: int, folder: Path) -> None:
             _print(one, size, "one endpoint", *(median(row[column] for row in rows) for column in range(3)), 1)
             many = [_changed(item, 100) for item in slices[:min(1000, size)]]
             _print(one, size, f"endpoints of {len(many)} services", *_change(program, api, many))
-            before = _cpu(program)
+            before = cpu_seconds(_pid(program))
             time.sleep(_IDLE_SECONDS)
-            idle = 100 * (_cpu(program) - before) / _IDLE_SECONDS
+            idle = 100 * (cpu_seconds(_pid(program)) - before) / _IDLE_SECONDS
             memory = re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{_pid(program)}/status").read_text())
             assert memory
             print(f"{one.backend:<8}{size:>8}  idle: {idle:.2f} % of a core, {int(memory[1]) // 1024} MB at most",
@@ -93,7 +93,7 @@ def _change(program: Follower, api: ClusterApi, items: list[dict[str, Any]]) -> 
 
     Return the time until the last update has ended, that of all updates, CPU time, and their number.
     """
-    known, cpu, started = len(_update.findall(program.log)), _cpu(program), time.monotonic()
+    known, cpu, started = len(_update.findall(program.log)), cpu_seconds(_pid(program)), time.monotonic()
 
     def updates() -> list[tuple[str, str, str]]:
         return _update.findall(program.log)[known:]
@@ -104,7 +104,8 @@ def _change(program: Follower, api: ClusterApi, items: list[dict[str, Any]]) -> 
     latency = time.monotonic() - started
     # Garbage collection, and updates that should not happen.
     time.sleep(3)
-    return latency, sum(float(seconds) for _names, _more, seconds in updates()), _cpu(program) - cpu, len(updates())
+    cpu = cpu_seconds(_pid(program)) - cpu
+    return latency, sum(float(seconds) for _names, _more, seconds in updates()), cpu, len(updates())
 
 
 def _pid(program: Follower) -> int:
@@ -112,9 +113,9 @@ def _pid(program: Follower) -> int:
     return program.process.pid
 
 
-def _cpu(program: Follower) -> float:
-    """Return the CPU seconds of the program and the tools that it has started."""
-    fields = Path(f"/proc/{_pid(program)}/stat").read_text().rpartition(")")[2].split()
+def cpu_seconds(pid: int) -> float:
+    """Return the CPU seconds of a program and the tools that it has started."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
 
 

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # Runs benchmarks one after the other. Nothing else should run meanwhile. docs/performance.md explains the results.
 #
-#   bench.sh [NAME ...]   names of files in tests/bench (default: all except batches, which needs other versions of
-#                         iptables)
+#   bench.sh [NAME ...]   names of files in tests/bench (default: all except follow_memory, which takes an hour, and
+#                         batches, which needs other versions of iptables)
 #
 # The Makefile runs this script. It sets PATH and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
 
 cd "$(dirname "$0")/../.."
 : "${ANSIBLE_COLLECTIONS_PATH:?use make}"
-[ $# != 0 ] || set -- render kernel nftables busy_node floating_ips pools connections effects fleet preview apply daily_run verify watch controller diagnosis files follow first_packet limits
+[ $# != 0 ] || set -- render kernel nftables busy_node floating_ips pools connections effects fleet preview apply daily_run verify watch controller diagnosis files follow first_packet follow_cost limits
 
 if [ "$(id -u)" != 0 ]; then
     printf 'The benchmarks create network namespaces with iptables rules, which requires root.\n' >&2
