@@ -10,6 +10,7 @@ tool would need one process per address and endpoint, and it is not installed on
 from __future__ import annotations
 
 import errno
+import re
 import socket
 import struct
 from collections.abc import Iterator, Mapping, Sequence
@@ -92,8 +93,48 @@ def _selected_flows(family: str, selectors: Sequence[FlowSelector]) -> list[Flow
     keep = {(address, selector.port): selector.keep for selector in selectors if not selector.untranslated
             for address in selector.addresses}
     translated = {address for selector in selectors if selector.untranslated for address in selector.addresses}
-    return [flow for flow in list_flows(family, b"" if keep else _IS_UDP)
-            if _is_stale(flow, keep) or (flow.destination[0] in translated and flow.is_untranslated_udp)]
+    # To parse a message takes long, and a node has many flows that differ only in their client. If one of them is not
+    # selected, the others need not be parsed.
+    match_path = _path_pattern(family).match
+    unselected: set[tuple[bytes, ...] | None] = set()
+    flows = []
+    for message in _dump_flows(family):
+        match = match_path(message, _NFGENMSG.size)
+        path = match.groups() if match else None
+        if path in unselected or (flow := _parse_flow(family, message)) is None:
+            continue
+        if _is_stale(flow, keep) or (flow.destination[0] in translated and flow.is_untranslated_udp):
+            flows.append(flow)
+        elif path:
+            unselected.add(path)
+    return flows
+
+
+def _path_pattern(family: str) -> re.Pattern[bytes]:
+    """Return a pattern for the two tuples with which the message of a flow begins.
+
+    Its groups are the protocol, the destination and the source of replies. It does not match unusual messages, such as
+    those of flows without ports.
+    """
+    size, source, destination = (4, 1, 2) if family == IPV4 else (16, 3, 4)
+
+    def header(kind: int, length: int) -> bytes:
+        return re.escape(attribute(kind, bytes(length))[:4])
+
+    def field(kind: int, length: int, is_group: bool) -> bytes:
+        return header(kind, length) + (b"(.{%d})" if is_group else b".{%d}") % length + b"." * (-length % 4)
+
+    def direction(kind: int, is_reply: bool) -> bytes:
+        addresses_length, ports_length = 2 * (4 + size), 3 * 8
+        return b"".join((
+            header(kind | _NESTED, 4 + addresses_length + 4 + ports_length),
+            header(1 | _NESTED, addresses_length),
+            field(source, size, is_reply), field(destination, size, not is_reply),
+            header(2 | _NESTED, ports_length),
+            # The protocol, the source port and the destination port.
+            field(1, 1, not is_reply), field(2, 2, is_reply), field(3, 2, not is_reply)))
+
+    return re.compile(direction(_CTA_TUPLE_ORIG, False) + direction(_CTA_TUPLE_REPLY, True), re.DOTALL)
 
 
 def udp_destinations(family: str) -> list[tuple[str, int, str, int, bool]]:
@@ -130,24 +171,26 @@ def _is_stale(flow: Flow, keep_by_frontend: Mapping[Endpoint, frozenset[Endpoint
 
 def list_flows(family: str, containing: bytes = b"") -> Iterator[Flow]:
     """Yield the flows of a family; for speed, only those whose message has these bytes. Raises ``FlowError``."""
+    for message in _dump_flows(family):
+        if containing in message and (flow := _parse_flow(family, message)) is not None:
+            yield flow
+
+
+def _dump_flows(family: str) -> list[bytes]:
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0))
+            return link.dump(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0))
     except OSError as error:
         raise FlowError(f"{family}: the kernel's connection tracking table could not be read: {error}") from None
-    for message in messages:
-        try:
-            flow = _parse_flow(family, message) if containing in message else None
-        except ValueError as error:
-            raise FlowError(f"{family}: the connection tracking table has an invalid entry: {error}") from None
-        if flow is not None:
-            yield flow
 
 
 def _parse_flow(family: str, message: bytes) -> Flow | None:
     fields = dict(attributes(message, _NFGENMSG.size))
-    original = _parse_tuple(fields.get(_CTA_TUPLE_ORIG, b""))
-    reply = _parse_tuple(fields.get(_CTA_TUPLE_REPLY, b""))
+    try:
+        original = _parse_tuple(fields.get(_CTA_TUPLE_ORIG, b""))
+        reply = _parse_tuple(fields.get(_CTA_TUPLE_REPLY, b""))
+    except ValueError as error:
+        raise FlowError(f"{family}: the connection tracking table has an invalid entry: {error}") from None
     if original is None or reply is None:
         return None
     protocol, source, destination = original
