@@ -15,6 +15,7 @@ from typing import Any
 from ..finding import Message
 from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, other_backend_warnings
+from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.kernel.nft import has_rules
 from ..netfilter.model import IPV4
 from ..netfilter.nftables.model import NFT_FAMILIES
@@ -60,6 +61,11 @@ class RunContext:
         self.may_write = True
         #: Whether the plan has repairs that affect no packet. To an audit they are no drift, so it only warns.
         self.with_repairs = True
+        #: Whether stale flows are also read before rules are written. Without that, the new rules are in force earlier,
+        #: but a node whose flows cannot be read fails only afterwards.
+        self.counts_flows_first = True
+        #: Selectors whose flows the previous run has deleted. Nobody may have changed the rules since.
+        self.cleaned_flows: Sequence[FlowSelector] = ()
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
         self.warnings: list[Message] = []
         #: See ``Detection.newer``.

@@ -38,9 +38,14 @@ def start_cleanup(selectors: Sequence[FlowSelector]) -> None:
     _record(selectors, interrupted=True)
 
 
-def finish_cleanup(selectors: Sequence[FlowSelector]) -> int:
-    """Delete the selected flows, and return their number. Raises ``FlowError``."""
-    deleted = delete_flows(find_flows(selectors))
+def finish_cleanup(selectors: Sequence[FlowSelector], cleaned: Sequence[FlowSelector] = ()) -> int:
+    """Delete the selected flows, and return their number. Raises ``FlowError``.
+
+    ``cleaned``: selectors that are known to select nothing. If there are no others, the flows are not read.
+    """
+    known = {selector._replace(reason="") for selector in cleaned}
+    is_clean = all(selector._replace(reason="") in known for selector in selectors)
+    deleted = 0 if is_clean else delete_flows(find_flows(selectors))
     _record([one for one in selectors if one.terminating], interrupted=False)
     return deleted
 

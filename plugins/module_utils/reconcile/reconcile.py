@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 
 from ..finding import DRIFT, WARNING, Code, Finding
 from ..netfilter.errors import FlowError, NetfilterError
-from ..netfilter.kernel.conntrack import FlowSelector, find_flows
+from ..netfilter.kernel.conntrack import Flow, FlowSelector, find_flows
 from ..netfilter.kernel.programs import OtherProgram, describe
 from ..trace.compare.traffic import foreign_source_warnings, unfinished_of
 from .context import RunContext
@@ -53,7 +53,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         stale = _stale_flows(plan) if context.node.is_live else []
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
-        flows = find_flows(stale)
+        flows = _flows_before_write(plan, stale, context)
         flow_count = len(flows)
     if options.refuse and plan:
         with timer.phase("traffic"):
@@ -96,8 +96,13 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         result = plan.apply(summarize, undos)
         after_write(result)
     with timer.phase("flows"):
-        _delete_stale_flows(stale)
-    return result
+        deleted = _delete_stale_flows(stale, context.cleaned_flows)
+    return result if context.counts_flows_first else result._replace(flow_count=deleted)
+
+
+def _flows_before_write(plan: RunPlan, selectors: Sequence[FlowSelector], context: RunContext) -> list[Flow]:
+    """Return the stale flows. Without changes of rules, they decide whether the run has anything to do."""
+    return find_flows(selectors) if context.counts_flows_first or not plan else []
 
 
 def _check_hash(found: str, expected: str) -> None:
@@ -119,10 +124,10 @@ def _stale_flows(plan: RunPlan) -> list[FlowSelector]:
     return merge_selectors(recorded, selectors)
 
 
-def _delete_stale_flows(selectors: Sequence[FlowSelector]) -> None:
+def _delete_stale_flows(selectors: Sequence[FlowSelector], cleaned: Sequence[FlowSelector]) -> int:
     try:
         # This reads the flows again: until the new rules were in place, packets could still create stale flows.
-        finish_cleanup(selectors)
+        return finish_cleanup(selectors, cleaned)
     except FlowError as error:
         details = {"changed": True, "rolled_back": False, "stale_flows": describe_flows(selectors)}
         raise ReconcileError(f"the rules were changed and stay, but {error}. The next run deletes the flows in "

@@ -194,7 +194,7 @@ def test_the_next_run_deletes_the_flows_that_a_killed_run_has_left(agent: Agent,
         flow(node, "10.96.0.10", pod)
     with monkeypatch.context() as patch:
         patch.setattr("ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile.finish_cleanup",
-                      lambda _selectors: os.kill(os.getpid(), signal.SIGKILL))
+                      lambda *_selectors: os.kill(os.getpid(), signal.SIGKILL))
         with pytest.raises(AssertionError, match="the module said nothing"):
             node.module(**new, **agent.options)
     assert len(flows(node)) == 2

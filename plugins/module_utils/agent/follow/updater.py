@@ -19,6 +19,7 @@ from ...kube_proxy.objects.cluster import read_namespaces
 from ...memo import Memo
 from ...messages import join_first
 from ...netfilter.kernel.backend import CurrentRules
+from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.fingerprint import other_backend_fingerprint, rules_fingerprint
 from ...netfilter.kernel.interfaces import local_addresses
 from ...netfilter.kernel.iptables import Iptables
@@ -28,6 +29,8 @@ from ...netfilter.plan.summary import describe_counts
 from ...node_state.from_kernel import KernelState
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
+from ...reconcile.nftables.left_tables import LeftTables
+from ...reconcile.nftables.plan import NftablesPlan
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
 from ...reconcile.states import ModuleOptions
@@ -41,6 +44,8 @@ from .resources import KINDS, Objects, follows_cluster
 KUBE_PROXY = "kube_nat_chains"
 #: Number of services that a log message names.
 _NAMED = 3
+#: Seconds after which an update looks for stale flows although no UDP frontend has changed.
+_FLOW_PERIOD = 30
 
 
 class Updated(NamedTuple):
@@ -61,6 +66,7 @@ class ModuleUpdater:
         self._memo = Memo()
         #: The node as the last update has left it; None if that has failed.
         self._known: KernelState | None = None
+        self._left_tables = LeftTables()
         #: The iptables rules after the last successful update, also while the next one runs. None in nftables mode.
         self._rules: Sequence[CurrentRules] | None = ()
         #: What the last successful update depended on.
@@ -68,6 +74,9 @@ class ModuleUpdater:
         #: The rules that it has left, as far as that is cheap to find out. Empty if the module also has ipsets, or if
         #: another program has changed rules since the last comparison.
         self._fingerprints: list[object] = []
+        #: The selectors whose flows the last update has deleted, and the ``_flow_epoch`` at its start.
+        self._cleaned_flows: Sequence[FlowSelector] = ()
+        self._cleaned_in: object = None
         self._warnings: set[str] = set()
         self._health_checks: Answers | None = None
 
@@ -93,15 +102,19 @@ class ModuleUpdater:
         options = configuration.options_for_rerun(module.options)
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
         known, self._known, self._input = self._known, None, None
-        context = RunContext(options, module.tables, None if compare else known,
-                             applied_backends=configuration.backends())
-        if context.node is not known:
+        assumed = None if compare else known
+        self._left_tables.hand_over(assumed)
+        context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
+        epoch = self._flow_epoch()
+        if context.node is known:
+            context.counts_flows_first = False
+            context.cleaned_flows = self._cleaned_flows if epoch == self._cleaned_in else ()
+        else:
             context.read_ahead()
         done = run(context, partial(self._build, options, needed, context),
                    partial(guard.check_no_rollback, self._state_dir))
-        self._known = KernelState(options.lock_timeout)
-        for plan in done.plans:
-            plan.hand_over(self._known)
+        self._cleaned_flows, self._cleaned_in = done.stale_flows, epoch
+        self._known = self._state_after(done, options.lock_timeout)
         self._rules = None if done.plans[0].name == "nftables" else [
             one._replace(dump=self._known.dumps(one.tool.family)[one.tool.backend]) for one in context.rules()]
         has_sets = self._rules is not None and bool(module.absent_state(IPV4).owned_sets)
@@ -109,12 +122,7 @@ class ModuleUpdater:
         # at the same time, so the next check reads the rules.
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
-        warnings = list(map(text_of, context.warnings))
-        for warning in warnings:
-            if warning not in self._warnings:
-                self._log(f"{self._module}: warning: {warning}")
-        # Warnings about the node appear only if its rules are read.
-        self._warnings = {*warnings, *(self._warnings if context.node is known else ())}
+        self._log_new_warnings(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
         return Updated(_summary(done), time.monotonic() - started, self._health_checks)
 
     def count_rules(self) -> dict[tuple[str, str], int]:
@@ -122,6 +130,30 @@ class ModuleUpdater:
         return {(one.tool.family, name): sum(len(rules) for chain, rules in table.chains.items()
                                              if chain.startswith("KUBE-"))
                 for one in self._rules or () for name, table in one.dump.tables.items()}
+
+    def _log_new_warnings(self, warnings: Sequence[str], has_read_rules: bool) -> None:
+        for warning in warnings:
+            if warning not in self._warnings:
+                self._log(f"{self._module}: warning: {warning}")
+        # Warnings about the node appear only if its rules are read.
+        self._warnings = {*warnings, *(() if has_read_rules else self._warnings)}
+
+    def _flow_epoch(self) -> object:
+        """Return a value that stays the same while only changes of the cluster can make flows stale.
+
+        Flows also become stale if they begin while another program has removed our rules.
+        """
+        fingerprints = self._read_fingerprints()
+        return (fingerprints, time.monotonic() // _FLOW_PERIOD) if fingerprints else object()
+
+    def _state_after(self, done: RunResult, lock_timeout: int) -> KernelState:
+        """Return the node as a run has left it."""
+        node = KernelState(lock_timeout)
+        for plan in done.plans:
+            plan.hand_over(node)
+            if isinstance(plan, NftablesPlan):
+                plan.watch_tables(self._left_tables)
+        return node
 
     def _build(self, params: ModuleOptions, objects: Objects | None, context: RunContext) -> Dataplane:
         if objects is None:

@@ -24,6 +24,7 @@ from ..failure import Undo
 from ..node_rules import read_node_rules
 from ..set_repair import SetRepair
 from .apply import TableTool
+from .left_tables import LeftTables
 
 if TYPE_CHECKING:
     from .dataplane import NftablesDataplane
@@ -125,6 +126,12 @@ class NftablesPlan:
         if generation is not None:
             for one in self._states:
                 node.assume_table(one.tool.family, one.tool.name, one.desired, generation)
+
+    def watch_tables(self, left: LeftTables) -> None:
+        """Start to watch the tables that this run has left."""
+        generation = self._generation()
+        if generation is not None:
+            left.watch([(one.tool.family, one.tool.name, one.desired) for one in self._states], generation)
 
     def _generation(self) -> int | None:
         """Return the generation of nftables; None if the next run must read the tables again."""

@@ -40,8 +40,8 @@ class Changes:
 class ChangeMonitor(Netlink):
     """Receives the changes of one table from now on. All methods raise ``OSError``."""
 
-    def __init__(self, family: str, table: str) -> None:
-        super().__init__(NETLINK_NETFILTER, _GROUP, _BUFFER_BYTES)
+    def __init__(self, family: str, table: str, buffer_bytes: int = _BUFFER_BYTES) -> None:
+        super().__init__(NETLINK_NETFILTER, _GROUP, buffer_bytes)
         self._family, self._table = table_request(family, table)[0], table
         # To close a socket can wait for the kernel's cleanup, and by then the generation is outdated.
         self._requests = Netlink(NETLINK_NETFILTER)
