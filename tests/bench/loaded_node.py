@@ -43,12 +43,13 @@ while True:
 
 
 class ConfinedAgent(Agent):
-    """Runs with the capabilities of the unit ``nodenet-follow``."""
+    """Runs with the capabilities of the unit ``nodenet-follow``, and has ``/run`` in memory, as under systemd."""
 
     def command(self, *words: str) -> list[str]:
         command = super().command(*words)
         start = command.index(sys.executable)
-        return [*command[:start], "setpriv", "--no-new-privs",
+        return [*command[:start], "unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs /run && exec "$@"', "sh",
+                "setpriv", "--no-new-privs",
                 "--bounding-set=-all,+net_admin,+net_raw,+sys_ptrace,+sys_admin", *command[start:]]
 
 
