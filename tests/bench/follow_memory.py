@@ -33,7 +33,8 @@ def _report(program: Follower, seconds: int) -> None:
     assert program.process.poll() is None, program.log
     status = Path(f"/proc/{program.process.pid}/status").read_text()
     peak, resident = (int(size) / 1024 for size in re.findall(r"Vm(?:HWM|RSS):\s+(\d+)", status))
-    print(f"{seconds // 60:>6}{program.log.count(' changed'):>9}{resident:>14.1f}{peak:>10.1f}", flush=True)
+    updates = sum(" changed" in line for line in program.log.splitlines())
+    print(f"{seconds // 60:>6}{updates:>9}{resident:>14.1f}{peak:>10.1f}", flush=True)
 
 
 def main() -> None:
