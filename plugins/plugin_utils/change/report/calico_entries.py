@@ -17,7 +17,8 @@ from ..evidence import Outlook
 from ..floating_ips import FleetFloatingIP
 from ..verdict import Risk, Verdict
 from .causes import CausedChange, Edit
-from .effect_lines import effect_lines, warnings_of
+from .change_warnings import warnings_of
+from .effect_lines import effect_lines
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
 _STOPPED = {"drop": "dropped", "reject": "rejected"}

@@ -71,14 +71,6 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
     return sorted(lines, key=lambda line: not line.is_loss)
 
 
-def warnings_of(changes: Sequence[Change]) -> Iterator[str]:
-    """Yield what a reviewer must check about some changes."""
-    if sources := sorted({source for change in changes for source in change.foreign_sources}):
-        yield f"the node does not have {', '.join(sources)}, so replies go elsewhere"
-    if any(Effect.UNKNOWN in change.effects for change in changes):
-        yield "the effect depends on something that was not read, such as the node's interfaces or another program"
-
-
 def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Collection[str]) -> Iterator[EffectLine]:
     """Yield a line for each set of hosts."""
     by_hosts: dict[frozenset[str], list[str]] = defaultdict(list)

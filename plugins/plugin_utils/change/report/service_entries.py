@@ -16,7 +16,8 @@ from ...common.report.traffic import Outcome
 from ...common.report.values import first_of
 from ..verdict import Verdict
 from .causes import CausedChange, HostEdits
-from .effect_lines import IS_ADDED, effect_lines, warnings_of
+from .change_warnings import warnings_of
+from .effect_lines import IS_ADDED, effect_lines
 from .entries import ADDED, CHANGED, EffectLine, Entry, EntryKind
 from .refusal import is_accepted
 

@@ -17,7 +17,8 @@ from ..proposal.remarks import Remarks
 from ..verdict import Risk, Verdict
 from .calico_entries import floating_ip_entry, pool_entry, range_entry
 from .causes import CausedChange, Edit, HostEdits
-from .effect_lines import effect_lines, warnings_of
+from .change_warnings import warnings_of
+from .effect_lines import effect_lines
 from .entries import EffectLine, Entry, EntryKind
 from .refusal import harm_texts, with_rulings
 from .remark_entries import with_remarks
