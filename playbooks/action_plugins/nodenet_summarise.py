@@ -24,7 +24,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK, resolve
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import ignored_pattern
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import (
+    count_beyond_limit,
+    ignored_pattern,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
 
@@ -59,6 +62,7 @@ class ActionModule(ActionBase):
             inventory, pattern = variables.get("ansible_inventory_sources"), variables.get("fleet_hosts")
             by_host = {host: WindowSettings.of_host(host) for host in arguments["hosts"]}
             arguments["window"] = describe_window(inventory, pattern, variables.get("ansible_limit"), by_host)
+            arguments["snapshot"] = {**arguments["snapshot"], "beyond_limit": count_beyond_limit(variables, self._task)}
         # A node can also hang after its result is recorded, as during real connections.
         results = results_folder(arguments.get("results_dir", ""))
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()

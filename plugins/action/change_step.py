@@ -26,7 +26,9 @@ class ActionModule(Step):
             check_variables(self.variables, self._task, self._loader)
             return {}
         review = HostReview(self, self.variables)
+        if step == "refuse":
+            return review.refuse()
         steps = {"look": review.look, "join_modules": review.join_modules, "summarise": review.summarise}
         if step not in steps:
-            raise ValueError(f"step: {step!r} is not check_variables, look, join_modules or summarise")
+            raise ValueError(f"step: {step!r} is not check_variables, look, join_modules, summarise or refuse")
         return noting_failure(self.variables, steps[step])

@@ -23,7 +23,7 @@ extends_documentation_fragment:
 options:
   step:
     description:
-      - V(check_variables) in a playbook. V(look), V(join_modules) and V(summarise) in a role.
+      - V(check_variables) in a playbook. V(look), V(join_modules), V(summarise) and V(refuse) in a role.
       - V(look) and V(join_modules) connect to the node. They change no rules.
     type: str
     required: true

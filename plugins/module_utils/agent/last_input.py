@@ -13,6 +13,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ..blanks import read_blanks
+from ..cluster.file import parse_items, read_file
+from ..cluster.lenient import mappings_among
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import read_runtime_file, write_runtime_file
 from ..state_dir import CACHE, StateDir
@@ -97,6 +99,29 @@ def last_objects(task: ModuleOptions, recorded: Mapping[str, Any], stored: Confi
     if not params or not task.exclusive or not _has_old_objects(task, params):
         return None
     return {name: params.get(name) for name in OBJECT_OPTIONS if name in task.table()}
+
+
+def items_in(objects: Mapping[str, Any]) -> Sequence[Any]:
+    """Return the Kubernetes objects that the options of ``kube_nat_chains`` give."""
+    if objects["cluster"]:
+        return parse_items(objects["cluster"], read_file(objects["cluster"]), trusted=True)
+    return [{**item, "kind": kind} for kind, option in (("Service", "services"), ("EndpointSlice", "endpoint_slices"))
+            for item in objects[option] or ()]
+
+
+def left_nodes(task: ModuleOptions, stored: Configuration) -> list[str]:
+    """Return the Nodes that the last run had and that a task lacks. A file without any Node shows nothing."""
+    old = other_readable_params(task, stored)
+    if not (task.cluster and old.get("cluster")):
+        return []
+    before = _node_names(old["cluster"])
+    after = _node_names(task.cluster) if before else set()
+    return sorted(before - after) if after else []
+
+
+def _node_names(path: str) -> set[str]:
+    nodes = [item for item in mappings_among(items_in({"cluster": path})) if item.get("kind") == "Node"]
+    return {str(metadata.get("name")) for metadata in mappings_among([node.get("metadata") for node in nodes])}
 
 
 def other_readable_params(task: ModuleOptions, stored: Configuration) -> Mapping[str, Any]:

@@ -41,7 +41,7 @@ from .followed_input import (
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
-from .last_input import last_objects, objects_of, other_readable_params, record_input, recorded_params
+from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
 from .lock import locked
 from .lost_values import BlankJudge
 from .option_changes import earlier_values, given_changes, option_changes, with_observed
@@ -127,7 +127,7 @@ class _Session:
         if options.check_mode:
             result = self._with_review(result)
             if options.state == "present":
-                result = self._with_option_changes(result)
+                result = self._with_left_nodes(self._with_option_changes(result))
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result
@@ -204,6 +204,13 @@ class _Session:
                 observed = with_observed(given_changes(recorded, self._task, self._configuration), observed)
         changes = option_changes(replaced, self._configuration, observed, self._detection.detected or {})
         return result._replace(option_changes=changes or None)
+
+    def _with_left_nodes(self, result: RunResult) -> RunResult:
+        # The follower has its own Nodes.
+        if not self._module.has_services or self._followed_objects is not None:
+            return result
+        own = {self._params.node_name, *(self._params.node_candidates or ())}
+        return result._replace(left_nodes={name: name in own for name in left_nodes(self._task, self._stored)})
 
     def _commit(self, result: RunResult) -> None:
         """Store and record a run whose desired state the node has. If this fails, its writes are undone."""

@@ -18,10 +18,10 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from ..agent.earlier_runs import last_configuration
-from ..agent.last_input import last_objects, objects_of, recorded_params
+from ..agent.last_input import items_in, last_objects, objects_of, recorded_params
 from ..agent.option_changes import earlier_values
-from ..cluster.file import parse_items, read_file
 from ..cluster.input import with_one_file
+from ..cluster.lenient import mappings_among
 from ..kube_proxy.service_edits import service_edits
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
@@ -35,6 +35,7 @@ from ..state_dir import CACHE_SUFFIX, StateDir
 from ..trace.compare.effects import STOPS
 from ..trace.compare.entries import explaining_entries
 from ..trace.compare.footprints import Footprint, Footprints, aspects_of
+from ..trace.compare.frontends import has_proxy_rules
 from ..trace.compare.rows import Row, RowContent, compared_rows, describe_row, listed_rows
 from ..trace.compare.traffic import row_key
 from ..trace.model.limits import MOST_DESTINATIONS
@@ -94,13 +95,15 @@ def causes(runs: Sequence[_Run], option_changes: Mapping[str, Sequence[Mapping[s
         if definition.name in followed:
             result["known"].append(definition.name)
             continue
+        if old is None and task.state == "present" and definition.has_services and _has_no_rules(runs):
+            return {**result, "first_services": _count_services(items_in({**new, "cluster": task.cluster}))}
         if old is None or task.state != "present":
             continue
         result["known"].append(definition.name)
         if old != new:
             edits.append(_Edit(definition.name, (), _params_for(old)))
         if definition.has_services:
-            result["services"] = service_edits(_items(old), _items({**new, "cluster": task.cluster}))
+            result["services"] = service_edits(items_in(old), items_in({**new, "cluster": task.cluster}))
     # Without another edit, each effect on a Service is that of its own objects.
     if any(edit.options for edit in edits) or not all(definition.has_services for definition, _params in runs):
         result.update(_Search(runs, is_joint, compares_all).result(edits))
@@ -122,11 +125,16 @@ def _params_for(objects: Mapping[str, Any]) -> dict[str, Any]:
             "cluster_sha256": os.path.basename(path).removesuffix(CACHE_SUFFIX) if path else None}
 
 
-def _items(objects: Mapping[str, Any]) -> Sequence[Any]:
-    if objects["cluster"]:
-        return parse_items(objects["cluster"], read_file(objects["cluster"]), trusted=True)
-    return [{**item, "kind": kind} for kind, option in (("Service", "services"), ("EndpointSlice", "endpoint_slices"))
-            for item in objects[option] or ()]
+def _has_no_rules(runs: Sequence[_Run]) -> bool:
+    """Return whether the node has neither Services nor entries of Calico. Its first rules are a single edit."""
+    families = [change.before for change in begin_whole_run(runs).changes]
+    return not any(map(has_proxy_rules, families)) and not any(entries_in(families).values())
+
+
+def _count_services(items: Sequence[Any]) -> int:
+    """Count the Services that have an address."""
+    return sum(item.get("kind") == "Service" and (item.get("spec") or {}).get("clusterIP") not in (None, "", "None")
+               for item in mappings_among(items))
 
 
 class _Search:

@@ -12,8 +12,7 @@ from typing import Any
 from ..finding import DRIFT, ERROR, INFO, REWRITE, UNKNOWN, Code, Finding, as_finding
 from ..trace.compare.traffic import TrafficEffects, subject_of, unfinished_of
 from .differences import CHANGED, LEFT_OVER, MISSING, STALE, Differences
-from .reconcile import OTHER_PROGRAM
-from .result import RunResult
+from .result import OTHER_PROGRAM, RunResult
 
 RUN_FAILED = Code("error", ERROR, "an option or object is invalid, or the node cannot be read",
                   "Remove the cause that the message names, and run the audit again")

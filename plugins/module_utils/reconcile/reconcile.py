@@ -27,13 +27,11 @@ from .flow_cleanup import (
     reported_selectors,
     start_cleanup,
 )
-from .result import RunResult, describe_flows
+from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
 STALE_FLOWS = Code("stale-flows", DRIFT, "an interrupted run has left flows to removed endpoints",
                    "Run metal.nodenet.apply, which deletes the flows")
-#: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
-OTHER_PROGRAM = "other-program"
 
 
 def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
@@ -81,13 +79,10 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     writes = changed and not options.check_mode
     others = () if options.takeover else other_programs()
     if others:
-        if any(program.is_process for program in others):
-            message = f"{describe(others)}. Stop it first, or set takeover: true."
-        else:
-            message = f"{describe(others)}. Stop it first if it still runs. Then set takeover: true."
+        warning = _about_others(others)
         if writes:
-            raise NetfilterError(message)
-        context.warnings.append(Finding(OTHER_PROGRAM, WARNING, "", (), 0, message, ""))
+            raise NetfilterError(warning.evidence)
+        context.warnings.append(warning)
     if not writes:
         return summarize()
     before_write()
@@ -98,6 +93,13 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     with timer.phase("flows"):
         deleted = _delete_stale_flows(stale, context.cleaned_flows)
     return result if context.counts_flows_first else result._replace(flow_count=deleted)
+
+
+def _about_others(others: Sequence[OtherProgram]) -> Finding:
+    running = tuple(dict.fromkeys(program.name for program in others if program.is_process))
+    advice = "Stop it first, or set takeover: true" if running else (
+        "Stop it first if it still runs. Then set takeover: true")
+    return Finding(OTHER_PROGRAM, WARNING, "", running, len(running), f"{describe(others)}. {advice}.", "")
 
 
 def _flows_before_write(plan: RunPlan, selectors: Sequence[FlowSelector], context: RunContext) -> list[Flow]:

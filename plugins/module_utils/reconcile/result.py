@@ -20,6 +20,11 @@ from .differences import Differences
 SUMMARY = "summary"
 #: Two more such keys: ``RunResult.has_same_objects``, and the result of ``commands/causes.py``.
 SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
+#: And two more: ``RunResult.left_nodes``, and the running programs by the warning about them.
+LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
+#: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
+#: Its subjects are the programs that certainly run.
+OTHER_PROGRAM = "other-program"
 
 
 class RunResult(NamedTuple):
@@ -59,6 +64,8 @@ class RunResult(NamedTuple):
     has_same_objects: bool = False
     #: Whether the run had the objects of the follower instead of those of its task.
     is_followed: bool = False
+    #: In check mode: the Nodes that only the last run had, each with whether it is this host.
+    left_nodes: Mapping[str, bool] = {}
 
     @property
     def changed(self) -> bool:
@@ -71,6 +78,12 @@ class RunResult(NamedTuple):
         return {**(self.summary or PlanSummary()).counts,
                 "flows": {"added": 0, "changed": 0, "removed": self.flow_count}}
 
+    def _for_summary(self) -> dict[str, Any]:
+        running = {text_of(warning): list(warning.subject) for warning in self.warnings
+                   if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject}
+        fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running}
+        return {key: value for key, value in fields.items() if value}
+
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:
         """Return the result as the modules document it, without the warnings, and with the index of the diff."""
         fields: dict[str, Any] = {
@@ -78,15 +91,13 @@ class RunResult(NamedTuple):
             "differences": self.differences and self.differences.to_json(), "traffic": self.traffic,
             "detected": self.detected, "option_changes": self.option_changes, "review": self.review,
             "remembered": self.remembered, "not_compared": text_of(self.not_compared) or None,
-            "not_judged": self.not_judged, "collected": self.collected}
+            "not_judged": self.not_judged, "collected": self.collected, **self._for_summary()}
         if self.summary:
             fields.update(diff=[entry.to_json() for entry in self.diff], notes=list(self.summary.notes),
                           plan=self.counts, plan_sha256=self.summary.sha256,
                           stale_flows=describe_flows(self.stale_flows))
         if self.diff:
             fields[DIFF_INDEX] = [entry.index_json() for entry in self.diff]
-        if self.has_same_objects:
-            fields[SAME_OBJECTS] = True
         if self.is_followed:
             fields["followed"] = True
         if not self.is_node:

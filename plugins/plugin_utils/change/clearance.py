@@ -18,6 +18,8 @@ from .host_record import HostRecord, digest_of
 
 #: For each host of a refused run: the message, and whether a task of that host has failed with it.
 _REFUSALS = HostNotes("refusals")
+#: The error of each such host. Ansible prints it for every host, so the summary has the refusal itself.
+STOPPED = "The summary above says why this run stops"
 
 
 def clear_for_writing(module: str, options: Options, record: HostRecord, gate: Gate, is_pinned: bool) -> None:
@@ -66,8 +68,8 @@ def take_refusal(host: str) -> str:
 
 def stop_if_refused(host: str) -> None:
     """Raise ``AnsibleActionFail`` if the run of a host was refused."""
-    if message := take_refusal(host):
-        raise AnsibleActionFail(message)
+    if take_refusal(host):
+        raise AnsibleActionFail(STOPPED)
 
 
 def forget_handled_refusal(host: str) -> None:

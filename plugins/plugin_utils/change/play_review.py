@@ -19,7 +19,8 @@ from ansible.utils.display import Display
 
 from ..common.report.output import show_report
 from ..common.report.results import results_folder
-from .clearance import note_refusal
+from ..common.selection.running_playbook import running_playbook
+from .clearance import STOPPED, note_refusal
 from .decision import NodePlan
 from .gate import Gate
 from .losses import ShownLosses
@@ -45,6 +46,8 @@ class ReviewedPlay(NamedTuple):
     report_folder: str
     #: Whether a host is pinned to a plan.
     is_pinned: bool
+    #: The number of hosts that ``--limit`` has left out.
+    beyond_limit: int
 
 
 class PlayReview:
@@ -62,12 +65,13 @@ class PlayReview:
         """What the hosts that are ready have said about their play."""
         return ReviewedPlay(*json.loads(self._play_note.read_bytes()))
 
-    def describe(self, role: str, hosts: list[str], report_folder: str, is_pinned: bool) -> None:
-        """Note what one host knows about the play; see ``ReviewedPlay``. Needs the lock."""
+    def describe(self, own: ReviewedPlay) -> None:
+        """Note what one host knows about the play. Needs the lock."""
         if self._play_note.exists():
             known = self.play
-            report_folder, is_pinned = report_folder or known.report_folder, is_pinned or known.is_pinned
-        self._play_note.write_text(json.dumps(ReviewedPlay(role, hosts, report_folder, is_pinned)), encoding="utf-8")
+            own = own._replace(report_folder=own.report_folder or known.report_folder,
+                               is_pinned=own.is_pinned or known.is_pinned)
+        self._play_note.write_text(json.dumps(own), encoding="utf-8")
 
     def add(self, host: str, plan: NodePlan, gate: Gate, shown: ShownLosses | None) -> None:
         """Add the changes of a host. ``shown``: its losses in the plan to which it is pinned. Needs the lock."""
@@ -79,6 +83,17 @@ class PlayReview:
         """Add a host whose changes are unknown. Needs the lock."""
         (self._folder / host).mkdir(mode=0o700, parents=True, exist_ok=True)
         (self._folder / host / _ERROR).write_text(error, encoding="utf-8", errors="replace")
+
+    def add_absent(self, hosts: Iterable[str]) -> None:
+        """Add those of some hosts without a result that are down. Others have left out the role. Needs the lock."""
+        playbook = running_playbook()
+        for host in (host for host in hosts if not self.has(host)):
+            if playbook is None:
+                self.add_error(host, "it has not reached the role")
+            elif host in playbook.unreachable_hosts:
+                self.add_error(host, "it was unreachable before the role, see above")
+            elif host in playbook.failed_hosts:
+                self.add_error(host, "it has failed before the role, see above")
 
     def has(self, host: str) -> bool:
         """Return whether a host is ready, and no summary has covered it."""
@@ -105,7 +120,9 @@ class PlayReview:
         for host, text in self._texts(ready, _SHOWN).items():
             keys, *flags = json.loads(text)
             shown[host] = ShownLosses(frozenset(keys), *flags)
-        return read_fleet(self._folder, ready, self._texts(ready, _ERROR), shown)
+        fleet = read_fleet(self._folder, ready, self._texts(ready, _ERROR), shown)
+        fleet.beyond_limit = self.play.beyond_limit
+        return fleet
 
     def _texts(self, hosts: Iterable[str], name: str) -> dict[str, str]:
         return {host: (self._folder / host / name).read_text(encoding="utf-8") for host in hosts
@@ -121,15 +138,16 @@ class PlayReview:
             return with_advice(not_as_planned(fleet.failed), fleet.verdict)
         return plan_failure_message(fleet, ()) if fleet.verdict.refused else ""
 
-    def show(self, fleet: Fleet) -> None:
-        """Print the summary of a plan, and save it."""
+    def show(self, fleet: Fleet, refusal: str) -> None:
+        """Print the summary of a plan, and save it. This is the only place that prints a refusal."""
         entries, play, last = format_entries(fleet), self.play, []
         try:
             last = save_review(fleet, play.report_folder, play.role) if play.report_folder else []
         except OSError as error:
             Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
-        show_report([*(line for line, _is_red in entries), "", *format_counts(fleet), *last],
-                    red={line for line, is_red in entries if is_red})
+        red = {line for line, is_red in (*entries, (refusal, bool(refusal))) if is_red}
+        show_report([*(line for line, _is_red in entries), "", *format_counts(fleet), *last,
+                     *(["", refusal] if refusal else [])], red=red)
 
     def close(self, has_passed: bool = False) -> None:
         """Forget all hosts. With ``has_passed``, keep them for the real runs of the role in later plays."""
@@ -172,9 +190,11 @@ def finish_earlier_reviews(play: str = "") -> list[str]:
             # The task of another host may have been faster.
             if not (folder / name).exists():
                 continue
+            review.add_absent(review.play.hosts)
             fleet = review.read(review.hosts())
-            review.show(fleet)
-            if refusal := review.refusal_of(fleet):
+            refusal = review.refusal_of(fleet)
+            review.show(fleet, refusal)
+            if refusal:
                 note_refusal(review.play.hosts, refusal)
                 refusals.append(refusal)
             review.close()
@@ -187,10 +207,8 @@ def finish_open_reviews() -> None:
 
     Ansible imports this file in its main process, and the processes of tasks run no functions at their exit.
     """
-    refusals = finish_earlier_reviews()
-    for refusal in refusals:
-        Display().error(refusal)
-    if refusals:
+    if finish_earlier_reviews():
+        Display().error(STOPPED)
         # Python ignores SystemExit here. Ansible's own functions remove its temporary directory.
         atexit.unregister(finish_open_reviews)
         atexit._run_exitfuncs()

@@ -20,14 +20,15 @@ from ...module_utils.commands.module_exit import LOST_VALUE
 from ..common.evaluated_once import forget_values
 from ..common.near_misses import refuse_near_misses
 from ..common.report.results import error_of
+from ..common.selection.host_pattern import count_beyond_limit
 from ..common.settings import Variables
 from ..common.step import INPUT_ERRORS
 from ..common.task_result import shown_as_skipped
 from ..common.variable_values import check_gate_values, warn_about_unused_entries, warn_about_window_variables
-from .clearance import forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
+from .clearance import STOPPED, forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
 from .decision import NodePlan, check_node
 from .host_record import HostRecord, ReviewStage
-from .play_review import PlayReview, finish_earlier_reviews, has_passed_review, statistics_of
+from .play_review import PlayReview, ReviewedPlay, finish_earlier_reviews, has_passed_review, statistics_of
 from .role_plan import note_for_plan, pin_problem, remove_review
 from .role_steps import RoleSteps
 
@@ -135,7 +136,8 @@ class HostReview:
                 record.results = {}
             with review.locked():
                 record.save()
-                review.describe(role.name, self._hosts("ansible_play_hosts_all"), role.report_folder, role.is_pinned)
+                review.describe(ReviewedPlay(role.name, self._hosts("ansible_play_hosts_all"), role.report_folder,
+                                             role.is_pinned, count_beyond_limit(self._variables, self._action._task)))
                 if plan:
                     review.add(self._host, plan, role.gate, role.window.shown_losses(self._host))
                 elif record.error:
@@ -176,18 +178,25 @@ class HostReview:
                 statistics = dict(self._judge(review))
         return {"refusal": take_refusal(self._host), **statistics}
 
+    def refuse(self) -> dict[str, Any]:
+        """Fail on a host whose summary has a refusal."""
+        # Ansible would print the lines of our file that define the task.
+        self._action._task._ds = {}
+        return {"failed": True, "msg": STOPPED}
+
     def _judge(self, review: PlayReview) -> Any:
         hosts, remaining = self._hosts("ansible_play_hosts_all"), self._hosts("ansible_play_hosts")
         records = self._covered_records(review, hosts, remaining)
         fleet = own = review.read(hosts)
         if not self._is_check:
+            count = len(review.hosts())
             review.add_from_passed(remaining)
-            fleet = review.read(hosts) if len(review.hosts()) > len(records) else own
+            fleet = review.read(hosts) if len(review.hosts()) > count else own
         refusal = review.refusal_of(fleet)
         # An earlier play has shown the changes of all hosts.
         is_shown = fleet is own or bool(refusal)
         if is_shown:
-            review.show(fleet)
+            review.show(fleet, refusal)
         if refusal:
             note_refusal(hosts, refusal)
         elif not self._is_check:
@@ -199,9 +208,9 @@ class HostReview:
         return statistics_of(fleet) if is_shown else {}
 
     def _covered_records(self, review: PlayReview, hosts: list[str], remaining: list[str]) -> list[HostRecord]:
-        """Add the hosts that have failed in the role to a review, and return the records of all its hosts."""
-        # A host without this review has left before the role, for example by meta: end_host.
+        """Add the hosts that have failed to a review, and return the records of those that have begun it."""
         records = [record for record in map(HostRecord.read, hosts) if record.review == self._record.review]
+        review.add_absent(set(hosts).difference(remaining, (record.host for record in records)))
         for record in records:
             if record.stage == ReviewStage.OPEN and record.host not in remaining:
                 review.add_error(record.host, record.error or _LEFT)

@@ -14,6 +14,6 @@
 
     # Ansible ignores the statistics of a task that fails.
     - name: Refuse losses
-      ansible.builtin.fail:
-        msg: "{{ node_review_ended.refusal }}"
+      metal.nodenet.change_step:
+        step: refuse
       when: node_review_ended.refusal | default('') is truthy

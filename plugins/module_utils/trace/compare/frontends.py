@@ -34,6 +34,12 @@ def service_addresses(rules: RuleSet) -> Ranges:
     return union(single(address) for address in addresses if address is not None)
 
 
+def has_proxy_rules(rules: RuleSet) -> bool:
+    """Return whether there are rules for Services, in any mode."""
+    return any(texts and (chain in _PROXY_CHAINS or table.endswith(_PROXY_TABLE))
+               for table, model in rules.models.items() for chain, texts in model.expanded().items())
+
+
 def has_frontend(rules: RuleSet, service: str, packets: Packets, service_of: Callable[[str], str]) -> bool:
     """Return whether a rule of a service port names the port of these packets, and matches them."""
     name, any_port = service.partition(":")[0], Destination(packets.destination, packets.protocol)

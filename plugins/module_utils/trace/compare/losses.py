@@ -50,6 +50,7 @@ from .classes import Outcome, Shares
 from .destinations import Destinations, is_translated
 from .difference import TrafficChange
 from .effects import STOPS, TOLERANCE, result_of
+from .frontends import has_proxy_rules
 from .outcomes import foreign_address
 from .pools import ALL_HOSTS, MASQUERADED_POOLS, Pools, set_members
 from .traffic import RulesChange
@@ -113,11 +114,25 @@ class LossJudge:
             before, after = (self._failures(shares, path, pools)
                              for shares, pools in ((change.before, self._old), (change.after, self._new)))
             if after:
-                lost = _grown(before, after)
+                lost = None if self._is_unused(change, addresses) else _grown(before, after)
                 failure = lost or max(after, key=after.__getitem__)[0]
                 endpoints = subtract(union(outcome.address for outcome in change.after), self._inside_endpoints)
                 hosts = endpoints if failure == Failure.UNMASQUERADED and endpoints else addresses
                 yield Part(sources, hosts, failure, lost is not None)
+
+    def _is_unused(self, change: TrafficChange, addresses: Ranges) -> bool:
+        """Return whether connections could not work, because the node gets its first rules for Services.
+
+        Such a node has nothing to lose, except what its pods could reach without Services.
+        """
+        if not self._gets_first_rules or any(outcome.address for outcome in change.before):
+            return False
+        frontends = union([self._rules.before.local, self._destinations.of_services])
+        return not (self._around.own_pods or self._old.all) or not subtract(addresses, frontends)
+
+    @cached_property
+    def _gets_first_rules(self) -> bool:
+        return not has_proxy_rules(self._rules.before) and has_proxy_rules(self._rules.after)
 
     def _failures(self, shares: Shares, path: _Path, pools: Pools) -> _Failures:
         failures: dict[tuple[Failure, Ranges], float] = defaultdict(float)

@@ -22,6 +22,7 @@ _MAX_HARMLESS = 4
 class EntryKind(TextEnum):
     """What an entry is about. The summary has them in this order."""
 
+    NODE = "node"
     OPTION = "option"
     FLOATING_IP = "floating IP"
     POOL = "pool"
@@ -155,9 +156,17 @@ def _wrapped(line: str) -> list[str]:
 
 
 def count_of(entries: Sequence[Entry]) -> str:
-    """Return a text such as ``5 edits, 2 with losses``; empty without edits."""
-    edits, losing = sum(entry.edits for entry in entries), sum(entry.edits for entry in entries if entry.is_loss)
-    if not edits:
+    """Return a text such as ``5 edits, 2 with losses``, about all entries but notes; empty without any."""
+    counted = [entry for entry in entries if entry.kind != EntryKind.NOTE]
+    if not counted:
         return ""
-    text = "1 edit" if edits == 1 else f"{edits} edits"
+    edits, losing = sum(bool(entry.edits) for entry in counted), sum(entry.is_loss for entry in counted)
+    others = len(counted) - edits
+    parts = [counted_as(edits, "edit", "edits"), counted_as(others, "other entry", "other entries")]
+    text = " and ".join(parts) if edits and others else parts[0] if edits else counted_as(others, "entry", "entries")
     return f"{text}, {losing} with {'a loss' if losing == 1 else 'losses'}" if losing else text
+
+
+def counted_as(number: int, singular: str, plural: str) -> str:
+    """Return a number with its noun."""
+    return f"{number} {singular if number == 1 else plural}"

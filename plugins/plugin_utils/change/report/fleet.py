@@ -34,6 +34,7 @@ from ..verdict import Verdict, judge
 from .causes import HostEdits
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry
+from .node_entries import FleetNodes
 from .refusal import unused_warnings
 from .summary import summarize
 
@@ -62,6 +63,18 @@ class Fleet:
     moved: dict[str, list[str]] = field(default_factory=dict)
     #: One entry for each edit across all hosts, the losses first.
     entries: list[Entry] = field(default_factory=list)
+    #: The programs that run on a host and manage its rules, if none of these would change.
+    equal_rules: dict[str, str] = field(default_factory=dict)
+    #: The hosts by warning, for those of ``warnings`` that matter only if rules are written.
+    idle_warnings: dict[str, list[str]] = field(default_factory=dict)
+    #: The number of hosts that ``--limit`` has left out.
+    beyond_limit: int = 0
+
+    @property
+    def shown_warnings(self) -> dict[str, list[str]]:
+        """The warnings for people."""
+        return {text: shown for text, hosts in self.warnings.items()
+                if (shown := [host for host in hosts if host not in self.idle_warnings.get(text, ())])}
 
     @property
     def changed_hosts(self) -> list[str]:
@@ -138,7 +151,9 @@ def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str
     outlooks = {host: known.outlook for host, known in evidence.items() if known.outlook}
     edits = {host: HostEdits(host, group.modules, group.traffic(PLAN), outlooks.get(host), remarks is not None)
              for host, group in alone.items()}
-    fleet.entries = summarize(edits, outlooks, verdict, remarks or {})
+    # The rules of a preview stand for those of any node.
+    nodes = FleetNodes.of({host: group.modules for host, group in alone.items() if remarks is None})
+    fleet.entries = summarize(edits, outlooks, verdict, remarks or {}, nodes, fleet.equal_rules)
 
 
 def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:
@@ -149,6 +164,11 @@ def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None
             fleet.not_compared.setdefault(host, []).append(f"{module.name}: {reason}")
         for warning in (*reasons, *module.warnings):
             fleet.warnings.setdefault(f"{module.name}: {warning}", []).append(host)
+        for warning in module.running_programs if module.has_equal_rules else ():
+            fleet.idle_warnings.setdefault(f"{module.name}: {warning}", []).append(host)
+    programs = [name for module in modules for names in module.running_programs.values() for name in names]
+    if programs and all(module.has_equal_rules for module in modules):
+        fleet.equal_rules[host] = " and ".join(dict.fromkeys(programs))
     fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
 
 

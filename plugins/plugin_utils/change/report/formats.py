@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from ....module_utils.messages import join_first, printable
@@ -17,7 +17,8 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.markdown import as_text, bullets, code_block, document, section, table, warnings_section
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
-from .entries import Entry, count_of, terminal_lines
+from ..verdict import Risk
+from .entries import Entry, count_of, counted_as, terminal_lines
 from .fleet import Fleet
 from .preview import PreviewReport
 from .refusal import advice, verdict_data
@@ -42,12 +43,12 @@ def format_table(fleet: Fleet, details: bool = False) -> list[str]:
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
     lines = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
     lines += [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
-    return list(map(printable, [*lines, *_last_lines(fleet)]))
+    return list(map(printable, [*lines, *_last_lines(fleet, fleet.warnings)]))
 
 
-def _last_lines(fleet: Fleet) -> list[str]:
+def _last_lines(fleet: Fleet, warnings: Mapping[str, Sequence[str]]) -> list[str]:
     lines = [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
-    return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
+    return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in warnings.items()]
 
 
 def format_entries(fleet: Fleet, with_table: bool = False) -> list[tuple[str, bool]]:
@@ -55,14 +56,14 @@ def format_entries(fleet: Fleet, with_table: bool = False) -> list[tuple[str, bo
     if with_table:
         return [*terminal_lines(fleet.entries), *((line, False) for line in ("", *format_table(fleet, True)))]
     first = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
-    last = [*("  ".join(row) for row in _failures(fleet)), *_last_lines(fleet)]
+    last = [*("  ".join(row) for row in _failures(fleet)), *_last_lines(fleet, fleet.shown_warnings)]
     return [*((printable(line), False) for line in first), *terminal_lines(fleet.entries),
             *((printable(line), False) for line in last)]
 
 
 def format_counts(fleet: Fleet, preview: PreviewReport | None = None) -> list[str]:
     """Return the lines that end the summary in the terminal."""
-    return list(filter(None, [count_of(fleet.entries), format_summary(fleet, preview)]))
+    return list(filter(None, [count_of(fleet.entries), format_hosts(fleet, preview)]))
 
 
 def format_preview(preview: PreviewReport | None) -> list[str]:
@@ -89,14 +90,32 @@ def format_movement(fleet: Fleet) -> str:
     return f"{moved}. Apply reads them again"
 
 
-def format_summary(fleet: Fleet, preview: PreviewReport | None = None) -> str:
-    """Return the number of hosts with changes, without changes and with errors."""
+def format_summary(fleet: Fleet, preview: PreviewReport | None = None, equal: Collection[str] = ()) -> str:
+    """Return the number of hosts with changes, without changes and with errors. ``equal`` are counted separately."""
     unchanged = sum(len(group.hosts) for group in fleet.groups if not group.changed)
     total = unchanged + len(fleet.changed_hosts) + len(fleet.failed)
-    failed = f", {len(fleet.failed)} failed" if fleet.failed else ""
-    nodes = "1 node" if total == 1 else f"{total} nodes"
+    storing = sum(host in equal for host in fleet.changed_hosts)
+    changing = len(fleet.changed_hosts) - storing
+    parts = [f"{changing} to change" if changing or not storing else "",
+             f"{storing} with equal rules" if storing else "",
+             f"{unchanged} unchanged" if changing or unchanged or not storing else "",
+             f"{len(fleet.failed)} failed" if fleet.failed else ""]
     caveat = f"{preview.caveat.capitalize()}. " if preview and preview.caveat else ""
-    return f"{caveat}{nodes}: {len(fleet.changed_hosts)} to change, {unchanged} unchanged{failed}"
+    return f"{caveat}{counted_as(total, 'node', 'nodes')}: {', '.join(filter(None, parts))}"
+
+
+def format_hosts(fleet: Fleet, preview: PreviewReport | None = None) -> str:
+    """Return the same for people, with the number of hosts that were left out."""
+    text = format_summary(fleet, preview, fleet.equal_rules)
+    if fleet.beyond_limit:
+        text += f". Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
+    return text
+
+
+def format_headline(fleet: Fleet, preview: PreviewReport | None = None) -> str:
+    """Return the title of a page, which says whether there are losses."""
+    answers = {Risk.LOSS: "has losses", Risk.UNKNOWN: "may have losses", Risk.NO_LOSS: "has no losses"}
+    return f"{'The preview' if preview else 'The plan'} {answers[fleet.verdict.risk]}"
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
@@ -118,7 +137,7 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
         lines += section(title, bullets(texts))
     lines += ["", "## Details", ""] if fleet.entries or preview else []
     lines += [*bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
-              *_window(window or {}), *_traffic(fleet), *warnings_section(fleet.warnings)]
+              *_window(window or {}), *_traffic(fleet), *warnings_section(fleet.shown_warnings)]
     for group in fleet.groups:
         if group.changed:
             lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
@@ -154,7 +173,8 @@ def group_data(fleet: Fleet) -> list[dict[str, Any]]:
 
 
 def _heading(fleet: Fleet, preview: PreviewReport | None) -> list[str]:
-    lines = ["# Preview" if preview else "# Plan", "", format_summary(fleet, preview) + ".", ""]
+    lines = ["# Preview" if preview else "# Plan", "", f"{format_hosts(fleet, preview)}.", "",
+             f"**{format_headline(fleet, preview)}.**", ""]
     refused = preview.refused if preview else []
     for text in refused[:_MAX_LINES]:
         lines += [f"> **Refused:** {as_text(text)}.", ""]

@@ -13,7 +13,7 @@ from ...common.report.changes import format_options
 from ...common.report.page.content import Page
 from ...common.report.traffic import PLAN
 from .fleet import Fleet
-from .formats import WINDOW_NOTE, first_warnings, format_summary
+from .formats import WINDOW_NOTE, first_warnings, format_headline, format_hosts
 from .preview import PreviewReport
 
 
@@ -28,11 +28,12 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Seque
         for module in group.modules:
             for text in format_options(module.option_changes):
                 options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
-    return Page("Preview" if preview else "Plan", format_summary(fleet, preview), about, PLAN, fleet.groups,
-                failed, fleet.warnings, traffic_title="What changes for traffic", rules_title="Changed rules",
+    return Page("Preview" if preview else "Plan", format_hosts(fleet, preview), about, PLAN, fleet.groups,
+                failed, fleet.shown_warnings, traffic_title="What changes for traffic", rules_title="Changed rules",
                 rest=f"The file {name}.md has all of them, up to 1 MB.",
                 template=Path(__file__).with_name("plan.html.j2"),
                 sections={"options": options, "first_warnings": first_warnings(fleet), "window": window,
                           "window_note": WINDOW_NOTE, "entries": fleet.entries,
+                          "headline": format_headline(fleet, preview),
                           "refused": preview.refused if preview else (),
                           "manifests": preview.sections() if preview else {}})

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from ....module_utils.felix.address_names import POOLS
 from ....module_utils.trace.compare.effects import Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import PLAN, Change
@@ -20,6 +21,7 @@ from .causes import CausedChange, Edit, HostEdits
 from .change_warnings import warnings_of
 from .effect_lines import effect_lines
 from .entries import EffectLine, Entry, EntryKind
+from .node_entries import FleetNodes, gone_node_entries, new_node_entries
 from .refusal import harm_texts, with_rulings
 from .remark_entries import with_remarks
 from .service_entries import service_entries
@@ -30,28 +32,47 @@ _JOINED_KINDS = (EntryKind.FLOATING_IP, EntryKind.POOL, EntryKind.RANGE)
 _ByHost = Mapping[str, Sequence[CausedChange]]
 
 
-def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict,
-              remarks: Remarks) -> list[Entry]:
-    """Return the entries, the losses first."""
+def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict, remarks: Remarks,
+              nodes: FleetNodes, equal_rules: Mapping[str, str]) -> list[Entry]:
+    """Return the entries, the losses first. ``equal_rules``: see ``Fleet``."""
+    known = {host: own for host, own in hosts.items() if host not in nodes.new}
+    edits = _edits_of(known)
+    services = {edit.name: by_host for edit, by_host in edits.items() if edit.kind == EntryKind.SERVICE}
+    of_new = _edits_of({host: hosts[host] for host in nodes.new})
+    floating_ips, first_entries = _floating_ip_entries(edits, of_new, verdict, nodes)
+    first_entries += _first_pools(of_new, outlooks, known)
+    entries = [
+        *(_with_rows(entry, [rows]) for entry, rows in new_node_entries(nodes, hosts, outlooks, first_entries)),
+        *gone_node_entries(nodes),
+        *(_with_rows(_entry(edit, by_host, outlooks), [by_host]) for edit, by_host in edits.items()
+          if edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP)),
+        *floating_ips,
+        *(_with_rows(entry, map(services.__getitem__, entry.names))
+          for entry in service_entries(services, known, verdict))]
+    entries += _equal_rules_notes(equal_rules, hosts)
+    entries += _notes(hosts, entries, bool(remarks), nodes)
+    entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
+    if remarks:
+        entries = with_remarks(entries, remarks, list(hosts))
+    entries = with_rulings([*entries, *_missing_losses(entries, verdict)], verdict)
+    return sorted(_joined(entries), key=lambda entry: not entry.is_loss)
+
+
+def _edits_of(hosts: Mapping[str, HostEdits]) -> dict[Edit, dict[str, list[CausedChange]]]:
     edits: dict[Edit, dict[str, list[CausedChange]]] = defaultdict(dict)
     for host, own in hosts.items():
         for edit in own.edits():
             edits[edit][host] = []
         for edit, row in own.caused_changes():
             edits[edit].setdefault(host, []).append(row)
-    services = {edit.name: by_host for edit, by_host in edits.items() if edit.kind == EntryKind.SERVICE}
-    entries = [
-        *(_with_rows(_entry(edit, by_host, outlooks), [by_host]) for edit, by_host in edits.items()
-          if edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP)),
-        *_floating_ip_entries(edits, verdict),
-        *(_with_rows(entry, map(services.__getitem__, entry.names))
-          for entry in service_entries(services, hosts, verdict))]
-    entries += _notes(hosts, entries, bool(remarks))
-    entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
-    if remarks:
-        entries = with_remarks(entries, remarks, list(hosts))
-    entries = with_rulings([*entries, *_missing_losses(entries, verdict)], verdict)
-    return sorted(_joined(entries), key=lambda entry: not entry.is_loss)
+    return edits
+
+
+def _first_pools(of_new: Mapping[Edit, _ByHost], outlooks: Mapping[str, Outlook], known: Iterable[str]) -> list[Entry]:
+    """Return the entries for the pools that only new nodes have."""
+    others = {pool for host in known if host in outlooks for pool in outlooks[host].after.get(POOLS, ())}
+    return [_entry(edit, by_host, outlooks) for edit, by_host in of_new.items()
+            if edit.kind == EntryKind.POOL and edit.name not in others]
 
 
 def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Entry:
@@ -84,20 +105,37 @@ def _subjects(changes: Iterable[Change], own: set[str]) -> list[str]:
     return [cause for change in changes for cause in change.causes if cause in own or own.isdisjoint(change.causes)]
 
 
-def _floating_ip_entries(edits: Mapping[Edit, _ByHost], verdict: Verdict) -> Iterator[Entry]:
+def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _ByHost], verdict: Verdict,
+                         nodes: FleetNodes) -> tuple[list[Entry], list[Entry]]:
+    """Return the entries for floating IPs that are edits, and for those that only new nodes have."""
+    edited: list[Entry] = []
+    first: list[Entry] = []
     for floating in verdict.floating_ips:
-        by_host = edits.get(Edit(EntryKind.FLOATING_IP, floating.address), {})
+        edit = Edit(EntryKind.FLOATING_IP, floating.address)
+        by_host = {**edits.get(edit, {}), **of_new.get(edit, {})}
         # Hosts can also disagree about the pod of an address that stays.
         if by_host or len(set(floating.after.values())) > 1:
             rows = [row for rows in by_host.values() for row in rows]
-            yield _with_rows(floating_ip_entry(floating, verdict, rows), [by_host])
+            is_first = not floating.before and floating.after.keys() <= nodes.new.keys()
+            (first if is_first else edited).append(_with_rows(floating_ip_entry(floating, verdict, rows), [by_host]))
+    return edited, first
 
 
-def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks: bool) -> list[Entry]:
+def _equal_rules_notes(equal_rules: Mapping[str, str], hosts: Mapping[str, HostEdits]) -> list[Entry]:
+    alike: dict[tuple[str, bool], list[str]] = defaultdict(list)
+    for host, programs in equal_rules.items():
+        alike[programs, bool(hosts[host].changing)].append(host)
+    return [Entry(EntryKind.NOTE, f"the rules on {compact_hosts(its_hosts)} equal those of the running {programs}"
+                  + (". Only the stored configuration would change" if stores else ""), its_hosts, shows_hosts=False)
+            for (programs, stores), its_hosts in alike.items()]
+
+
+def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks: bool,
+           nodes: FleetNodes) -> list[Entry]:
     """Return an entry for each reason why the summary may lack an effect, and one for hosts without any."""
     gaps: dict[tuple[str, bool], list[str]] = defaultdict(list)
     for host, own in hosts.items():
-        for gap in _gaps(own):
+        for gap in _gaps(own, host in nodes.new):
             gaps[gap].append(host)
     notes = [Entry(EntryKind.UNKNOWN, text, its_hosts, is_loss=is_loss) for (text, is_loss), its_hosts in gaps.items()]
     named = {host for entry in (*entries, *notes) for host in entry.hosts}
@@ -107,14 +145,15 @@ def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks
                           shows_hosts=False)] if silent and not has_remarks else notes
 
 
-def _gaps(own: HostEdits) -> Iterator[tuple[str, bool]]:
+def _gaps(own: HostEdits, is_new: bool) -> Iterator[tuple[str, bool]]:
     traffic = own.traffic
     if traffic is None:
         if any(module.diff for module in own.changing):
             yield "the effects on connections are unknown", False
         return
     listed = Counter(effect for change in traffic.known_changes for effect in change.effects)
-    if unlisted := Counter(traffic.effects) - listed:
+    # The summary lists no harmless effects for a new node.
+    if (unlisted := Counter(traffic.effects) - listed) and (traffic.unlisted_losses or not is_new):
         labels = ", ".join(label for effect, label in PLAN.effects.items() if effect in unlisted)
         yield f"more connections change than a plan lists ({labels})", traffic.unlisted_losses > 0
     if traffic.unfinished:

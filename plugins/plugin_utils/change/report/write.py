@@ -50,6 +50,7 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     results, folder = results_folder(arguments["results_dir"] or ""), arguments["snapshot"].get("preview")
     remarks = read_remarks(folder, results, arguments["hosts"]) if folder else {}
     fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks if folder else None)
+    fleet.beyond_limit = arguments["snapshot"].get("beyond_limit", 0)
     preview = PreviewReport(folder, remarks, fleet) if folder else None
     if not preview and arguments["snapshot"].get("calico"):
         _warn_about_calico(fleet, variables)

@@ -20,7 +20,7 @@ from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
-from ....module_utils.reconcile.result import CAUSES, SAME_OBJECTS, SUMMARY, RunResult
+from ....module_utils.reconcile.result import CAUSES, LEFT_NODES, RUNNING_PROGRAMS, SAME_OBJECTS, SUMMARY, RunResult
 from ....module_utils.trace.compare.traffic import subject_of
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .traffic import Traffic, View, add_traffic, read_traffic
@@ -70,6 +70,15 @@ class ModuleResult:
     has_same_objects: bool = False
     #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
     causes: Mapping[str, Any] = field(default_factory=dict)
+    #: The Nodes that only the last run had, each with whether it is this host.
+    left_nodes: Mapping[str, bool] = field(default_factory=dict)
+    #: The running programs that manage the same rules, by the warning about them.
+    running_programs: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+    @property
+    def has_equal_rules(self) -> bool:
+        """Whether rules, sets and flows were compared, and stay as they are."""
+        return self.is_compared and not self.plan_sha256 and not any(self.counts.get("flows", {}).values())
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -188,7 +197,8 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
-        has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}))
+        has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
+        left_nodes=result.get(LEFT_NODES, {}), running_programs=result.get(RUNNING_PROGRAMS, {}))
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

@@ -54,6 +54,14 @@ def ignored_pattern(variables: Variables, task: Any) -> str:
     return ""
 
 
+def count_beyond_limit(variables: Variables, task: Any) -> int:
+    """Return the number of hosts that the play of a task would have without ``--limit``, and does not have."""
+    if not variables.get("ansible_limit"):
+        return 0
+    selected = _matches(_inventory(variables.get("groups")), split_host_pattern(task.get_play().hosts))
+    return len(selected - set(variables.get("ansible_play_hosts_all")))
+
+
 def first_host(groups: Mapping[str, Sequence[str]], pattern: Any) -> str:
     """Return the first host of a valid pattern, whatever the limit of the run is; empty if it matches none."""
     return next((host.name for host in _inventory(groups).get_hosts(split_host_pattern(pattern))), "")

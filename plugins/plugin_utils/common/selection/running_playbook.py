@@ -4,13 +4,14 @@
 """Finds the playbook that ansible-playbook is running, and loads the callback plugins that belong to it.
 
 Ansible shows a playbook only to callback plugins, and loads these only for the first playbook of a command. So this
-code reads them from the stack, while Ansible evaluates ``hosts`` of a play.
+code reads them from the stack, while Ansible evaluates ``hosts`` of a play. The
+process of a task inherits that stack.
 """
 
 from __future__ import annotations
 
 import traceback
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -31,6 +32,9 @@ class RunningPlaybook(NamedTuple):
     has_started: bool
     #: Ansible's own list of the loaded callback plugins.
     callbacks: list[Any]
+    #: The hosts on which a task has failed, and those that were not reached.
+    failed_hosts: Collection[str]
+    unreachable_hosts: Collection[str]
 
 
 def running_playbook() -> RunningPlaybook | None:
@@ -40,9 +44,14 @@ def running_playbook() -> RunningPlaybook | None:
                      if frame.f_code is PlaybookExecutor.run.__code__)
         manager = names["self"]._tqm
         return RunningPlaybook(names["pb"].get_plays(), names["play"], manager._start_at_done,
-                               manager._callback_plugins)
+                               manager._callback_plugins, _counted(manager._stats.failures),
+                               _counted(manager._stats.dark))
     except (StopIteration, KeyError, AttributeError):
         return None
+
+
+def _counted(statistics: Mapping[str, int]) -> set[str]:
+    return {host for host, count in statistics.items() if count}
 
 
 def load_callbacks(playbook: RunningPlaybook) -> None:
