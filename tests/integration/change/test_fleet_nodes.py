@@ -1,0 +1,164 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the summary says about nodes that join, leave or are down, and how it ends."""
+
+from __future__ import annotations
+
+import json
+from contextlib import ExitStack
+
+import pytest
+import yaml
+from support.builders import endpoint_slice, service
+from support.node import node
+from support.programs import running
+from support.site import Site
+
+GATE = {"node_refuse": ["losses"]}
+CALICO = {"node_calico_nat": True, "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
+          "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12", "198.18.0.0/24"]}
+BOTH_WAYS = pytest.mark.parametrize("way", ["role", "apply"])
+
+
+@pytest.fixture
+def stack():
+    with ExitStack() as contexts:
+        yield contexts
+
+
+def ingress():
+    """Return a load balancer with two ports and the policy Local, whose only pod is on node2."""
+    ports = [{"name": "http", "port": 80, "nodePort": 31080}, {"name": "https", "port": 443, "nodePort": 31443}]
+    balancer = service("ingress", clusterIP="10.96.0.20", type="LoadBalancer", externalTrafficPolicy="Local",
+                       healthCheckNodePort=32000, ports=ports)
+    pods = {**endpoint_slice(name="ingress", service_name="ingress"),
+            "ports": [{"name": "http", "port": 8080}, {"name": "https", "port": 8443}],
+            "endpoints": [{"addresses": ["10.244.2.11"], "nodeName": "node2"}]}
+    return [{**balancer, "status": {"loadBalancer": {"ingress": [{"ip": "198.51.100.1"}]}}}, pods]
+
+
+def export_with(site, items=(), nodes=("node1", "node2")):
+    cluster = json.loads((site.folder / "cluster.json").read_text())
+    kept = [item for item in cluster["items"] if item["kind"] != "Node"]
+    cluster["items"] = [*({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in nodes),
+                        *kept, *items]
+    site.fleet.write("cluster.json", cluster)
+
+
+def saved(site):
+    return json.loads((site.folder / site.plan).read_text())
+
+
+def heads(site):
+    return [(entry["sign"], entry["title"], entry["change"], entry["hosts"]) for entry in saved(site)["entries"]]
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_the_module_refuses_nothing_on_a_node_without_rules(mode):
+    balancer, pods = ingress()
+    with node(mode=mode) as new:
+        new.add_interface("eth0", ["192.0.2.11/24"])
+        new.ip("route", "add", "10.244.1.10/32", "dev", "eth0")
+        result = new.module(check=True, services=[balancer], endpoint_slices=[pods], node_name="node1", mode=mode,
+                            refuse=["losses"])
+    assert not result.get("failed") and result["traffic"]["effects"]["dropped"] and not result["traffic"]["losses"]
+
+
+@pytest.mark.slow
+@BOTH_WAYS
+def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    export_with(site, ingress())
+    site.set(**CALICO)
+    site.fleet.run("first.yml").ok()
+    site.fleet.nodes["node3"] = stack.enter_context(node())
+    site.fleet.nodes["node3"].add_interface("eth0", ["192.0.2.13/24", "2001:db8::13/64"])
+    site.export(pod=6)
+    export_with(site, ingress(), ["node1", "node2", "node3"])
+    site.set(**CALICO, **GATE)
+    site.review().ok()
+    new, *others = heads(site)
+    assert new == ("+", "node node3", "first rules for 5 Services and 3 entries of Calico", ["node3"])
+    assert [hosts for *_head, hosts in others] == [["node1", "node2"]]
+    assert saved(site)["verdict"]["result"] == "no loss"
+    assert "Not read because of --limit: 2 hosts" in site.review("--limit=node3").ok().stdout
+    assert heads(site) == [new]
+    site.write("--limit=node3").ok()
+    assert site.hosts_with("10.244.1.6") == ["node3"]
+
+
+@pytest.mark.slow
+@BOTH_WAYS
+def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    export_with(site, nodes=["node1"])
+    assert "cannot be checked" not in site.review().ok().stdout
+    assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", ["node2"])
+    del site.fleet.nodes["node2"]
+    site.set()
+    assert "does not contact it, so its floating IPs cannot be checked" in site.review().ok().stdout
+    assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", [])
+    site.write().ok()
+    site.review().ok()
+    assert heads(site) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keywords", [{}, {"serial": 1, "max_fail_percentage": 100}, {"strategy": "free"}], ids=str)
+@pytest.mark.parametrize("host", ["node1", "node2"])
+def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(stack, tmp_path, keywords, host):
+    site = Site(stack, tmp_path, "role")
+    site.fleet.nodes["node3"] = stack.enter_context(node())
+    site.set()
+    early = [{"ansible.builtin.fail": {}, "when": f"inventory_hostname == '{host}'"}]
+    if "serial" in keywords:
+        # Ansible ends the run when all hosts of a batch fail.
+        keywords = {**keywords, "serial": 2}
+    site.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "pre_tasks": early,
+                                   "roles": ["metal.nodenet.node"], **keywords}])
+    site.review().failed()
+    assert list(saved(site)["failed"]) == [host] and saved(site)["verdict"]["result"] == "unknown"
+    assert "<h1>The plan may have losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
+
+
+@pytest.mark.slow
+def test_a_host_that_the_play_ends_has_not_failed(stack, tmp_path):
+    site = Site(stack, tmp_path, "role")
+    [play] = yaml.safe_load((tmp_path / "site.yml").read_text())
+    early = [{"ansible.builtin.meta": "end_host", "when": "inventory_hostname == 'node2'"}]
+    site.fleet.write("site.yml", [{**play, "pre_tasks": early}])
+    site.review().ok()
+    assert not saved(site)["failed"] and saved(site)["verdict"]["result"] == "no loss"
+    assert "<h1>The plan has no losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "serial", "free", "apply"])
+def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    site.export(without=["shop/cart"])
+    site.set(**GATE)
+    for run in (site.review().failed(), site.write().failed()):
+        assert [run.text.count(text) for text in ("are refused", "accept it with", "Origin:")] == [1, 1, 0], run.text
+    assert "<h1>The plan has losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
+
+
+@pytest.mark.slow
+def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_path):
+    site = Site(stack, tmp_path, "apply")
+    for name, host in site.fleet.nodes.items():
+        (tmp_path / name).mkdir(exist_ok=True)
+        stack.enter_context(running("kube-proxy", host, tmp_path / name))
+    site.set(node_state_dir=f"{tmp_path}/other/{{{{ inventory_hostname }}}}")
+    # The second plan has a cached result.
+    for _round in range(2):
+        run = site.review().ok()
+        assert ("the rules on node[1-2] equal those of the running kube-proxy. Only the stored configuration would "
+                "change") in run.stdout
+        assert "2 nodes: 2 with equal rules" in run.stdout and "Stop it first" not in run.text
+        assert all(group["changed"] for group in saved(site)["groups"])
+        assert any("Stop it first" in warning["text"] for warning in saved(site)["warnings"])
+    site.export(pod=6)
+    run = site.review().ok()
+    assert "Stop it first" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
