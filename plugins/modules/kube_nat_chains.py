@@ -407,8 +407,11 @@ traffic:
       hosts in new pools that pods lose.
     - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
       them. Both can be missing.
-    - C(unlisted) has the losses, unknown effects and changes for floating IPs that C(changes) has no room for, without
-      their chains. It is missing if there are none.
+    - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from
+      another network, and the C(services) with endpoints there. Its hosts may have no route to that address. The key
+      is missing if there is no such network.
+    - C(unlisted) has the losses, unknown effects, changes for floating IPs and changes with C(other_networks) that
+      C(changes) has no room for, without their chains. It is missing if there are none.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes

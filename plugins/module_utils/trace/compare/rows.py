@@ -29,6 +29,7 @@ from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
 from .interface_filter import FilterChange, on_exits
 from .losses import Failure, LossJudge, Part
+from .other_networks import OtherNetworks
 from .outcomes import Side, as_masquerading, node_port_addresses
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
 
@@ -72,6 +73,11 @@ class RowContent(NamedTuple):
             return ""
         return self.comparison.rules.before.address_text(number)
 
+    @property
+    def warning_fields(self) -> dict[str, Any]:
+        """The fields of a change that the summary makes warnings of. Their values are usually empty."""
+        return {"other_networks": self.comparison.other_networks.reached_by(self.changes)}
+
 
 class _Comparison:
     """Compares the rules of one address family. The traces that describe the changes count towards the budget."""
@@ -86,6 +92,7 @@ class _Comparison:
             self.unfinished = self.unfinished or str(error)
         self.destinations = Destinations(rules)
         self.judge = LossJudge(rules, self.destinations)
+        self.other_networks = OtherNetworks(rules, self.trace)
 
     @cached_property
     def _filter(self) -> FilterChange:
@@ -132,13 +139,14 @@ def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
     """
     rows, comparisons, error = compared_rows(changes, service_of, limit, budget)
     described = [describe_row(row, content) for row, content in rows[:_MAX_CHANGES]]
+    unlisted = [describe_row(*pair, has_chains=False) for pair in listed_rows(rows)[_MAX_CHANGES:]]
     unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), error)
     traffic: TrafficEffects = {
         "count": len(rows), "complete": not unfinished, "unfinished": unfinished,
         "losses": sum(content.is_loss for _row, content in rows),
         "effects": dict(Counter(effect.value for row, _content in rows for effect in row.effects)),
         "changes": described}
-    if unlisted := [describe_row(*pair, has_chains=False) for pair in listed_rows(rows)[_MAX_CHANGES:]]:
+    if unlisted:
         traffic["unlisted"] = unlisted
     return traffic
 
@@ -159,9 +167,10 @@ def compared_rows(changes: Iterable[RulesChange], service_of: Callable[[str], st
 
 
 def listed_rows(rows: Sequence[tuple[Row, RowContent]]) -> list[tuple[Row, RowContent]]:
-    """Return the first rows, and those of the others that a verdict needs."""
+    """Return the first rows, and those of the others that a verdict or a warning needs."""
     return [*rows[:_MAX_CHANGES], *((row, content) for row, content in rows[_MAX_CHANGES:]
-                                    if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects)]
+                                    if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects
+                                    or any(content.warning_fields.values()))]
 
 
 def _rows(comparison: _Comparison) -> dict[Row, list[TrafficChange]]:
@@ -296,7 +305,8 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
                 "only_from_node": all(change.from_node for change in changes),
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
-                "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content)}
+                "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
+                **content.warning_fields}
     return {"subject": subject, "service": row.service, "family": row.family,
             "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
             "effects": [effect.value for effect in row.effects], "before": before, "after": after,

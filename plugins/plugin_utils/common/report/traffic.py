@@ -44,6 +44,15 @@ class Outcome(NamedTuple):
     has_affinity: bool = False
 
 
+class OtherNetwork(NamedTuple):
+    """A network of the node whose hosts may have no route to a fixed source address."""
+
+    source: str
+    network: str
+    #: The Services with endpoints there, as ``namespace/name``.
+    services: tuple[str, ...]
+
+
 class Change(NamedTuple):
     """Connections from one source to one destination that are treated differently."""
 
@@ -88,6 +97,8 @@ class Change(NamedTuple):
     node_addresses: tuple[str, ...] = ()
     #: The interfaces on which a filter ends or begins masquerading.
     interfaces: str = ""
+    #: The networks in which the connections begin to use a fixed source address from another network.
+    other_networks: tuple[OtherNetwork, ...] = ()
     #: See ``row_key``.
     key: str = ""
 
@@ -119,7 +130,7 @@ class Traffic:
     unfinished: str = ""
     #: The number of losses of which nothing else is known, as in the result of an older release.
     unlisted_losses: int = 0
-    #: The losses, the unknown effects and the changes for floating IPs that ``changes`` has no room for.
+    #: The losses, unknown effects, changes for floating IPs and changes with warnings that ``changes`` has no room for.
     unlisted: Sequence[Change] = ()
 
     @property
@@ -190,6 +201,8 @@ def _read_change(change: Mapping[str, Any]) -> Change:
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
     texts: dict[str, Any] = {key: str(change.get(key, ""))
                              for key in ("family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces")}
+    other_networks = tuple(OtherNetwork(item["source"], item["network"], tuple(item["services"]))
+                           for item in change.get("other_networks", ()))
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
                   is_loss=bool(change.get("loss", not _OLD_LOSSES.isdisjoint(effects))),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
@@ -197,7 +210,7 @@ def _read_change(change: Mapping[str, Any]) -> Change:
                   failing_clients=tuple(change.get("failing_clients", ())),
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
                   is_only_from_node=bool(change.get("only_from_node")), key=row_key(change),
-                  node_addresses=tuple(change.get("node_addresses", ())), **texts)
+                  node_addresses=tuple(change.get("node_addresses", ())), other_networks=other_networks, **texts)
 
 
 def _read_outcome(entry: Mapping[str, Any]) -> Outcome:
