@@ -115,12 +115,15 @@ class OtherNetworks:
         direct = [route for route in routes if not route.gateway and not route.is_default]
         if containing := [route for route in direct if intersect(route.addresses, address)]:
             return containing
-        links = {route.link for route in routes
-                 if intersect(self._rules.before.interface_addresses(route.link) or (), address)}
-        links = links or {route.link for route in routes if route.is_default}
-        if len({route.link for route in routes}) == 1:
-            return list(routes)
+        links = self._home_links(address, routes)
         return [route for route in routes if route.link in links]
+
+    def _home_links(self, address: Ranges, routes: Sequence[_Exit]) -> set[str]:
+        links = {route.link for route in routes}
+        if len(links) == 1:
+            return links
+        having = {link for link in links if intersect(self._rules.before.interface_addresses(link) or (), address)}
+        return having or {route.link for route in routes if route.is_default}
 
     def _is_through(self, route: _Exit, home: Sequence[_Exit]) -> bool:
         """Return whether a route leads to one of the home networks, or to a router there."""
