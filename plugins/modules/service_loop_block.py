@@ -217,8 +217,11 @@ traffic:
     - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from
       another network, and the C(services) with endpoints there. Its hosts may have no route to that address. The key
       is missing if there is no such network.
-    - C(unlisted) has the losses, unknown effects, changes for floating IPs and changes with C(other_networks) that
-      C(changes) has no room for, without their chains. It is missing if there are none.
+    - C(lifts) says what kept the clients out before. It is V(source-ranges), V(blocked-range), V(node-addresses) for a
+      node port that was closed on these addresses, or V(no-frontend) for an address that the Service did not have. It
+      is missing for other changes, such as a Service that gets endpoints, and for the first rules of a node.
+    - C(unlisted) has the losses, unknown effects, changes for floating IPs and changes with C(other_networks) or
+      C(lifts) that C(changes) has no room for, without their chains. It is missing if there are none.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes

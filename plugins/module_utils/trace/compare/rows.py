@@ -31,6 +31,7 @@ from .interface_filter import FilterChange, on_exits
 from .losses import Failure, LossJudge, Part
 from .other_networks import OtherNetworks
 from .outcomes import Side, as_masquerading, node_port_addresses
+from .restrictions import LiftJudge
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
 
 _MAX_CHANGES = 100
@@ -73,10 +74,11 @@ class RowContent(NamedTuple):
             return ""
         return self.comparison.rules.before.address_text(number)
 
-    @property
-    def warning_fields(self) -> dict[str, Any]:
-        """The fields of a change that the summary makes warnings of. Their values are usually empty."""
-        return {"other_networks": self.comparison.other_networks.reached_by(self.changes)}
+    def warning_fields(self, service: str) -> dict[str, Any]:
+        """Return the fields of a change that the summary makes warnings of. Their values are usually empty."""
+        lifted = self.comparison.lifts.lifted(self.changes, service)
+        return {"other_networks": self.comparison.other_networks.reached_by(self.changes),
+                "lifts": lifted.value if lifted else ""}
 
 
 class _Comparison:
@@ -93,6 +95,7 @@ class _Comparison:
         self.destinations = Destinations(rules)
         self.judge = LossJudge(rules, self.destinations)
         self.other_networks = OtherNetworks(rules, self.trace)
+        self.lifts = LiftJudge(rules, self.destinations, service_of, self.trace)
 
     @cached_property
     def _filter(self) -> FilterChange:
@@ -170,7 +173,7 @@ def listed_rows(rows: Sequence[tuple[Row, RowContent]]) -> list[tuple[Row, RowCo
     """Return the first rows, and those of the others that a verdict or a warning needs."""
     return [*rows[:_MAX_CHANGES], *((row, content) for row, content in rows[_MAX_CHANGES:]
                                     if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects
-                                    or any(content.warning_fields.values()))]
+                                    or any(content.warning_fields(row.service).values()))]
 
 
 def _rows(comparison: _Comparison) -> dict[Row, list[TrafficChange]]:
@@ -306,7 +309,7 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
                 "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
-                **content.warning_fields}
+                **content.warning_fields(row.service)}
     return {"subject": subject, "service": row.service, "family": row.family,
             "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
             "effects": [effect.value for effect in row.effects], "before": before, "after": after,

@@ -99,6 +99,8 @@ class Change(NamedTuple):
     interfaces: str = ""
     #: The networks in which the connections begin to use a fixed source address from another network.
     other_networks: tuple[OtherNetwork, ...] = ()
+    #: A ``Restriction`` that kept the clients out before; usually empty.
+    lifts: str = ""
     #: See ``row_key``.
     key: str = ""
 
@@ -199,8 +201,8 @@ def _read_change(change: Mapping[str, Any]) -> Change:
     service, protocol, text = (str(change.get(key) or "") for key in ("service", "protocol", "text"))
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
-    texts: dict[str, Any] = {key: str(change.get(key, ""))
-                             for key in ("family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces")}
+    texts: dict[str, Any] = {key: str(change.get(key, "")) for key in (
+        "family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces", "lifts")}
     other_networks = tuple(OtherNetwork(item["source"], item["network"], tuple(item["services"]))
                            for item in change.get("other_networks", ()))
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
