@@ -17,7 +17,7 @@ from ..evidence import Outlook
 from ..floating_ips import FleetFloatingIP
 from ..verdict import Risk, Verdict
 from .causes import CausedChange, Edit
-from .change_warnings import warnings_of
+from .change_warnings import lift_warnings, warnings_of
 from .effect_lines import effect_lines
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
@@ -105,8 +105,9 @@ def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange]) 
         effects.insert(0, _own_line(f"forwarded traffic to it is {result}", own, hosts))
     elif sign == ADDED and not lost and any(row.change.is_unused for row in rows):
         effects.append(EffectLine(f"unused addresses and ports are {result}, and Services keep working"))
-    return Entry(edit.kind, edit.title, hosts, detail if sign == CHANGED else "", sign, effects, names=[edit.name],
-                 subjects=[edit.name])
+    warnings = lift_warnings([row.change for row in rows], edit.kind) if sign == REMOVED else []
+    return Entry(edit.kind, edit.title, hosts, detail if sign == CHANGED else "", sign, effects, warnings,
+                 names=[edit.name], subjects=[edit.name])
 
 
 def _values(edit: Edit, texts: Mapping[str, str]) -> tuple[str, str]:

@@ -85,7 +85,7 @@ def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Ent
     if edit.kind == EntryKind.OPTION:
         detail, name = f"{edit.detail} {edit.old} → {edit.new}".strip(), edit.detail or edit.name
     return Entry(edit.kind, edit.title, hosts, detail, effects=effect_lines(rows, hosts),
-                 warnings=list(warnings_of([row.change for row in rows])), names=[name])
+                 warnings=list(warnings_of([row.change for row in rows], edit.kind)), names=[name])
 
 
 def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
