@@ -75,7 +75,8 @@ def test_node_ports_that_move_to_another_network_close_and_open(host, tmp_path, 
     fleet = fleet_of(plan, tmp_path)
     assert fleet.verdict.refused
     assert lines(fleet)[1:] == ["node ports close on 192.0.2.11: default/web 30080",
-                                "node ports open on 172.20.0.11: default/web 30080"]
+                                "node ports open on 172.20.0.11: default/web 30080",
+                                "Warning: this lifts a restriction: more clients can reach default/web"]
 
 
 def test_beside_a_new_mode_an_option_has_the_old_value_that_was_typed(host, tmp_path):
