@@ -36,6 +36,8 @@ description:
 _PLAYBOOKS = Path(__file__).resolve().parents[1]
 _INTERPRETER = "ANSIBLE_PYTHON_INTERPRETER"
 _HOSTS = "ansible_play_hosts_all"
+#: The actions whose failure is a result, and no error.
+_NEGATIVE_RESULTS = ("ansible.builtin.fail", "nodenet_compare_nodes")
 #: Seconds between two lines of progress, and between two equal ones.
 _INTERVAL, _REPETITION = 10, 60
 
@@ -80,7 +82,7 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_start(self, host: Any, task: Any) -> None:
         """Hide Ansible's error block for a fail task. The stdout callback still prints its message."""
-        if task.action == "ansible.builtin.fail" and _is_ours(task):
+        if task.action in _NEGATIVE_RESULTS and _is_ours(task):
             self._failing.add(host.get_name())
             # Ansible has no setting for this. If it renames the method, the block is printed again.
             self._display._error = lambda *_arguments, **_options: None

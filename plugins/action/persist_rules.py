@@ -43,7 +43,7 @@ class ActionModule(ActionBase):
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
         if HAS_LOOK in variables and not self._task.check_mode:
-            stop_if_refused(variables["inventory_hostname"])
+            stop_if_refused(variables["inventory_hostname"], self._task)
         arguments = persist_arguments(self._task.args, settings, is_of_node)
         record = HostRecord.read(variables["inventory_hostname"])
         result = record.take_checked(PERSISTENCE, arguments, bool(self._task.check_mode))

@@ -68,7 +68,7 @@ class ActionModule(ActionBase):
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
         if HAS_LOOK in variables and not is_check:
-            stop_if_refused(host)
+            stop_if_refused(host, self._task)
         arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
         record = HostRecord.read(host)
         result = record.take_checked(arguments["stage"], arguments, is_check)

@@ -20,7 +20,7 @@ from .differences import Differences
 SUMMARY = "summary"
 #: Two more such keys: ``RunResult.has_same_objects``, and the result of ``commands/causes.py``.
 SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
-#: And two more: ``RunResult.left_nodes``, and the running programs by the warning about them.
+#: And two more: ``RunResult.left_nodes``, and each warning about running programs with their names.
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
 #: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
 #: Its subjects are the programs that certainly run.
@@ -79,8 +79,8 @@ class RunResult(NamedTuple):
                 "flows": {"added": 0, "changed": 0, "removed": self.flow_count}}
 
     def _for_summary(self) -> dict[str, Any]:
-        running = {text_of(warning): list(warning.subject) for warning in self.warnings
-                   if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject}
+        running = [[text_of(warning), list(warning.subject)] for warning in self.warnings
+                   if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running}
         return {key: value for key, value in fields.items() if value}
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_list
@@ -25,9 +26,8 @@ STOPPED = "The summary above says why this run stops"
 def clear_for_writing(module: str, options: Options, record: HostRecord, gate: Gate, is_pinned: bool) -> None:
     """Change the options of a module so that it writes nothing that no verdict has approved.
 
-    After a refusal, this raises ``AnsibleActionFail``. ``is_pinned``: the run must write only what a plan has shown.
+    ``is_pinned``: the run must write only what a plan has shown.
     """
-    stop_if_refused(record.host)
     if record.approved.get(module) == judged_digest(options):
         leave_to_verdict(module, options, gate)
         return
@@ -66,9 +66,11 @@ def take_refusal(host: str) -> str:
     return message
 
 
-def stop_if_refused(host: str) -> None:
-    """Raise ``AnsibleActionFail`` if the run of a host was refused."""
+def stop_if_refused(host: str, task: Any) -> None:
+    """Raise ``AnsibleActionFail`` if the run of a host was refused. ``task``: Ansible's object."""
     if take_refusal(host):
+        # Otherwise, Ansible prints the lines of our file that define the task.
+        task._ds = None
         raise AnsibleActionFail(STOPPED)
 
 

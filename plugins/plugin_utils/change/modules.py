@@ -23,7 +23,7 @@ from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, prefix_of, task_options
-from .clearance import clear_for_writing, judged_digest, leave_to_verdict
+from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
 from .floating_ips import places_by_objects
 from .gate import Gate
 from .host_record import STORED, HostRecord
@@ -225,6 +225,7 @@ class NodeModules:
         if demands.is_judged_later:
             leave_to_verdict(module, options, self.gate)
         else:
+            stop_if_refused(self.host, self.action._task)
             clear_for_writing(module, options, self.record, self.gate, demands.is_pinned)
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:

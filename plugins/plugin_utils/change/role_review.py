@@ -25,7 +25,7 @@ from ..common.settings import Variables
 from ..common.step import INPUT_ERRORS
 from ..common.task_result import shown_as_skipped
 from ..common.variable_values import check_gate_values, warn_about_unused_entries, warn_about_window_variables
-from .clearance import STOPPED, forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
+from .clearance import forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
 from .decision import NodePlan, check_node
 from .host_record import HostRecord, ReviewStage
 from .play_review import PlayReview, ReviewedPlay, finish_earlier_reviews, has_passed_review, statistics_of
@@ -89,7 +89,7 @@ class HostReview:
         if has_modules or record.steps:
             # In check mode, the remaining hosts would replace the refused review with one that lacks the loss.
             finish_earlier_reviews(str(self._play._uuid))
-            stop_if_refused(self._host)
+            stop_if_refused(self._host, self._action._task)
         if has_modules:
             if role.report_folder:
                 remove_review(role.report_folder, role.name)
@@ -180,9 +180,8 @@ class HostReview:
 
     def refuse(self) -> dict[str, Any]:
         """Fail on a host whose summary has a refusal."""
-        # Ansible would print the lines of our file that define the task.
-        self._action._task._ds = {}
-        return {"failed": True, "msg": STOPPED}
+        stop_if_refused(self._host, self._action._task)
+        return {}
 
     def _judge(self, review: PlayReview) -> Any:
         hosts, remaining = self._hosts("ansible_play_hosts_all"), self._hosts("ansible_play_hosts")

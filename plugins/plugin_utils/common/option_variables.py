@@ -14,9 +14,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ...module_utils.blanks import read_blanks
+from ...module_utils.reconcile.result import RUNNING_PROGRAMS
 
 #: The parts of a module's result that contain messages.
-_MESSAGES = ("msg", "warnings", "exception", "not_compared")
+_MESSAGES = ("msg", "warnings", "exception", "not_compared", RUNNING_PROGRAMS)
 #: A word that can be an option. Without an underscore, it counts only where it cannot be a word of the sentence.
 _OPTION = re.compile(r"(?:(?<![\w./'\"-])|(?<=argument '))[^\W_]+_\w+(?![\w/\"-])"
                      r"|(?:^|(?<=\b[Ss]et ))[^\W_]+(?=: |\[|\.\w| to )"

@@ -198,7 +198,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
-        left_nodes=result.get(LEFT_NODES, {}), running_programs=result.get(RUNNING_PROGRAMS, {}))
+        left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:
