@@ -112,6 +112,39 @@ def test_drift_is_no_edit_and_other_endpoints_need_no_search(host, tmp_path):
     assert entry.kind == "drift"
 
 
+def summary_of(host, folder, old, new):
+    ForkedModules(host, old).results(check=False)
+    return lines(fleet_of(ForkedModules(host, new).plan(), folder))
+
+
+def test_a_renamed_service_has_one_entry_with_its_effects(host, tmp_path):
+    def renamed(**spec):
+        return proxy(services=[service("www", **spec)],
+                     endpoint_slices=[endpoint_slice("10.244.1.5", service_name="www")])
+
+    assert summary_of(host, tmp_path, proxy("10.244.1.5"), renamed(**WEB["spec"])) == [
+        "~ Service default/www: name default/web → default/www node1"]
+    assert summary_of(host, tmp_path, proxy("10.244.1.5"), renamed()) == [
+        "LOSS ~ Service default/www: name default/web → default/www; type NodePort → ClusterIP; nodePort 30080 → none "
+        "node1", "node port 30080: removed; clients fail"]
+
+
+def sticky(address, timeouts):
+    return proxy(services=[service(f"web{number}", clusterIP=f"10.96.0.{number}", sessionAffinity="ClientIP",
+                                   sessionAffinityConfig={"clientIP": {"timeoutSeconds": seconds}})
+                           for number, seconds in enumerate(timeouts, 1)],
+                 endpoint_slices=[endpoint_slice(f"{address}{number}", name=f"web{number}", service_name=f"web{number}")
+                                  for number in range(1, len(timeouts) + 1)])
+
+
+def test_a_shared_entry_has_the_values_of_its_services(host, tmp_path):
+    old = sticky("10.244.1.", [60] * 4)
+    assert summary_of(host, tmp_path, old, sticky("10.244.1.", [90] * 4))[0] == (
+        "~ 4 Services: affinity timeout 60 s → 90 s node1")
+    assert summary_of(host, tmp_path, old, sticky("10.244.1.", [90, 90, 90, 30]))[::4] == [
+        "~ 4 Services: other affinity timeout node1", "default/web4: affinity timeout 60 s → 30 s"]
+
+
 def test_a_filter_names_its_interface_and_spares_an_endpoint_behind_another(host, tmp_path):
     masquerade = {**USUAL, "pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
     services = proxy("203.0.113.9", detect_local={"cidrs": ["10.244.0.0/16"]})
@@ -218,5 +251,5 @@ def test_many_moved_pods_on_many_nodes_take_few_lines(tmp_path):
     for name in hosts:
         record(tmp_path, name, **result)
     shown = lines(read_fleet(tmp_path, hosts, {}))
-    assert shown[0] == "~ 500 Services: other endpoints node[1-200]"
+    assert shown[0] == "~ 500 Services: endpoints 10.1.0.1 → 10.1.0.2 node[1-200]"
     assert len(shown) <= 6

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.compare.traffic import LOSS
@@ -69,6 +70,9 @@ class HostEdits:
         self._search: Mapping[str, Any] = next((module.causes for module in modules if module.causes), {})
         #: The result of ``service_edits``; None if the old objects are unknown.
         self.services: Mapping[str, Any] | None = self._search.get("services")
+        #: The present name of each edited Service, by its old and its present name.
+        self._service_names = {known: name for name, (_sign, fields) in (self.services or {}).items()
+                               for known in (name, *(old for field, old, _new in fields if field == NAME))}
         self._options = {(module.name, option["name"]): _option_edit(module.name, option)
                          for module in modules for option in module.option_changes}
         self._entries: dict[str, list[Edit]] = {}
@@ -93,7 +97,7 @@ class HostEdits:
         proxy = [module for module in self.changing if module.name == "kube_nat_chains" and module.plan_sha256]
         for name, (_sign, fields) in (self.services or {}).items() if proxy else ():
             # A plan for current endpoints lists their movement separately.
-            if any(field[0] != "endpoints" for field in fields) or (self.is_cut_short and not proxy[0].review):
+            if any(field[0] not in OF_PODS for field in fields) or (self.is_cut_short and not proxy[0].review):
                 edits.append(Edit(EntryKind.SERVICE, name))
         return edits
 
@@ -137,10 +141,13 @@ class HostEdits:
         if kind == "entry":
             edits = [edit for edit in self._entries.get(name, ()) if _ENTRIES[edit.kind][1] == module]
             return edits if module else self._entry_edits(change, name)
-        if module == "kube_nat_chains" and change.service_name in (self.services or ()):
-            return [Edit(EntryKind.SERVICE, change.service_name)]
+        if module == "kube_nat_chains" and change.service_name in self._service_names:
+            return [self._service_edit(change.service_name)]
         sharing = self._with_same_pod(change) if module == "kube_nat_chains" else []
         return sharing or [Edit(EntryKind.OBJECT, f"other objects of {module}")]
+
+    def _service_edit(self, name: str) -> Edit:
+        return Edit(EntryKind.SERVICE, self._service_names.get(name, name))
 
     def _with_same_pod(self, change: Change) -> list[Edit]:
         """Return the edited Services that explain a new source of a floating IP, because its pod is their endpoint.
@@ -150,9 +157,8 @@ class HostEdits:
         if change.service or change.is_loss or not OF_SOURCES.issuperset(change.effects) or not self.traffic:
             return []
         pods = _endpoint_addresses(change)
-        return [Edit(EntryKind.SERVICE, name) for name in dict.fromkeys(
-            other.service_name for other in self.traffic.known_changes
-            if self._is_of_service(other) and pods & _endpoint_addresses(other))]
+        return list(dict.fromkeys(self._service_edit(other.service_name) for other in self.traffic.known_changes
+                                  if self._is_of_service(other) and pods & _endpoint_addresses(other)))
 
     def _entry_edits(self, change: Change, name: str) -> list[Edit]:
         edits = self._entries.get(name, [])
@@ -169,12 +175,12 @@ class HostEdits:
         if change.entries and not self.unedited:
             return [Edit(EntryKind.OBJECT, name, detail="its old value is unknown") for name in change.entries]
         if self._is_of_service(change):
-            return [Edit(EntryKind.SERVICE, change.service_name)]
+            return [self._service_edit(change.service_name)]
         return self._with_same_pod(change)
 
     def _is_of_service(self, change: Change) -> bool:
         if self.services is not None:
-            is_edited = change.service_name in self.services
+            is_edited = change.service_name in self._service_names
         else:
             is_edited = bool(change.service) and not self._has_same_objects() and not (
                 change.node_addresses and change.frontend == FrontendChange.KEPT)

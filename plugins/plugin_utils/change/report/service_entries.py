@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ....module_utils.kube_proxy.service_edits import ENDPOINTS, TARGET_PORTS, Field, endpoint_fields
+from ....module_utils.kube_proxy.service_edits import OF_PODS, READY_ENDPOINTS, TARGET_PORTS, Field, endpoint_fields
 from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ...common.report.traffic import Outcome
@@ -92,9 +92,10 @@ def _endpoints(sides: Iterable[Sequence[Outcome]]) -> tuple[set[str], set[str]]:
 def _effects(edits: Sequence[_ServiceEdit], hosts: Sequence[str]) -> list[EffectLine]:
     rows = [row for edit in edits for row in edit.rows]
     without: Iterable[Effect] = ()
-    if {ENDPOINTS, TARGET_PORTS}.intersection(edits[0].field_names):
+    field_names = edits[0].field_names
+    if TARGET_PORTS in field_names or not READY_ENDPOINTS.isdisjoint(field_names):
         # Sources differ from one endpoint to another.
-        without = [Effect.ENDPOINTS, *(OF_SOURCES if edits[0].field_names == (ENDPOINTS,) else ())]
+        without = [Effect.ENDPOINTS, *(OF_SOURCES if READY_ENDPOINTS.issuperset(field_names) else ())]
     return effect_lines(rows, hosts, len(edits) > 1, list(without))
 
 
@@ -104,9 +105,25 @@ def _warnings(edits: Sequence[_ServiceEdit]) -> list[str]:
     return [*warnings, f"check that the pods listen on port {ports}"] if ports else warnings
 
 
+def _values(fields: Iterable[Field]) -> str:
+    return "; ".join(f"{name} {old} → {new}" for name, old, new in fields)
+
+
+def _shared_values(edits: Sequence[_ServiceEdit]) -> tuple[str, list[EffectLine]]:
+    """Return the detail of a shared entry, and a line for each Service with its own values. Pods need no line."""
+    first = edits[0].fields or ()
+    alike = [field for field in first if all(field in (edit.fields or ()) for edit in edits)]
+    others = ", ".join(field[0] for field in first if field not in alike)
+    lines = []
+    for edit in edits:
+        if own := [field for field in edit.fields or () if field not in alike and field[0] not in OF_PODS]:
+            lines.append(EffectLine(f"{edit.name}: {_values(own)}", targets=[edit.name]))
+    return "; ".join(filter(None, [_values(alike), others and f"other {others}"])), lines
+
+
 def _entry(edit: _ServiceEdit) -> Entry:
     effects, warnings = _effects([edit], edit.hosts), _warnings([edit])
-    detail = "; ".join(f"{name} {old} → {new}" for name, old, new in edit.fields or ())
+    detail = _values(edit.fields or ())
     if edit.fields is None:
         detail = "its old values are unknown"
     if edit.sign == ADDED and effects and effects[0].text.endswith(f": {IS_ADDED}"):
@@ -119,8 +136,9 @@ def _shared_entry(edits: Sequence[_ServiceEdit], all_hosts: Mapping[str, HostEdi
     hosts, names = list(dict.fromkeys(host for edit in edits for host in edit.hosts)), [edit.name for edit in edits]
     is_cut = any(all_hosts[host].is_cut_short and all_hosts[host].services is None for host in hosts)
     effects = [effect for effect in _effects(edits, hosts) if not effect.text.endswith(f": {IS_ADDED}")]
-    if not any(effect.is_loss for effect in effects):
+    detail, own_values = _shared_values(edits)
+    if not own_values and not any(effect.is_loss for effect in effects):
         effects.insert(0, EffectLine(first_of(names), targets=names))
-    detail = f"other {', '.join(edits[0].field_names)}" if edits[0].field_names else ""
+    effects = sorted([*own_values, *effects], key=lambda effect: not effect.is_loss)
     return Entry(EntryKind.SERVICE, f"{'at least ' if is_cut else ''}{len(edits)} Services", hosts, detail,
                  edits[0].sign, effects, _warnings(edits), names=names)
