@@ -16,7 +16,6 @@ from ansible.utils.display import Display
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ...module_utils.trace.compare.effects import Effect
 from ..common.inner_action import load_action
 from ..common.node.python import run_on_node
 from ..common.node.transfer import remote_state_dir
@@ -164,7 +163,7 @@ class NodeModules:
         This is an execution of its own, so that its failure changes nothing else.
         """
         changing = {name: result for name, result in results.items() if result.get("plan_sha256")}
-        if not changing or _has_only_other_endpoints(changing) or any(sent.get("saves") for sent in self.sent.values()):
+        if not changing or any(sent.get("saves") for sent in self.sent.values()):
             return dict(results)
         joint = (outlook or {}).get("traffic")
         if len(changing) > 1 and not joint:
@@ -237,16 +236,6 @@ class NodeModules:
             return {"failed": True, "msg": error.message}
         self.facts.update(result.pop("ansible_facts", {}))
         return result
-
-
-def _has_only_other_endpoints(changing: Mapping[str, Mapping[str, Any]]) -> bool:
-    """Return whether the rules show all that a summary says. That saves to read a large cluster again."""
-    result = changing.get(KUBE_PROXY, {})
-    traffic = result.get("traffic")
-    if len(changing) > 1 or not traffic or result.get("option_changes"):
-        return False
-    return traffic["complete"] and 0 < traffic["count"] == len(traffic["changes"]) and all(
-        Effect.ENDPOINTS in change["effects"] and not change["loss"] for change in traffic["changes"])
 
 
 def _edits_in(changing: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
