@@ -101,11 +101,10 @@ def test_the_exceptions_of_source_ranges_end_before_the_next_clients(host, tmp_p
     assert "from the outside (except 203.0.113.0/24), pods of" in lines(fleet_of(plan, tmp_path))[1]
 
 
-def test_drift_is_no_edit_and_other_endpoints_need_no_search(host, tmp_path):
+def test_drift_is_no_edit(host, tmp_path):
     ForkedModules(host, proxy("10.244.1.5")).results(check=False)
     moved = ForkedModules(host, proxy("10.244.1.6"))
     assert lines(fleet_of(moved.plan(), tmp_path)) == ["~ Service default/web: endpoints 10.244.1.5 → 10.244.1.6 node1"]
-    assert moved.commands == []
     chain = next(line.split()[1] for line in host.save("ipv4").splitlines() if "--to-destination" in line)
     host.iptables("-t", "nat", "-R", chain, "2", "-p", "tcp", "-j", "DNAT", "--to-destination", "10.244.1.9:8080")
     (entry,) = fleet_of(ForkedModules(host, proxy("10.244.1.5")).plan(), tmp_path).entries
@@ -135,6 +134,11 @@ def sticky(address, timeouts):
                            for number, seconds in enumerate(timeouts, 1)],
                  endpoint_slices=[endpoint_slice(f"{address}{number}", name=f"web{number}", service_name=f"web{number}")
                                   for number in range(1, len(timeouts) + 1)])
+
+
+def test_other_endpoints_hide_no_edit(host, tmp_path):
+    assert summary_of(host, tmp_path, sticky("10.244.1.", [60]), sticky("10.244.2.", [90])) == [
+        "~ Service default/web1: affinity timeout 60 s → 90 s; endpoints 10.244.1.1 → 10.244.2.1 node1"]
 
 
 def test_a_shared_entry_has_the_values_of_its_services(host, tmp_path):
