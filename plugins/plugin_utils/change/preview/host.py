@@ -21,6 +21,7 @@ from ....module_utils.kube_proxy.detect.cluster import node_addresses
 from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.node_state.without_rules import state_without_rules
+from ....module_utils.reconcile.result import CAUSES
 from ....module_utils.trace.compare.effects import LOSSES, Effect
 from ...common.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ...common.bundles.saves import find_node
@@ -37,7 +38,7 @@ from ...common.vault import use_vault_passwords
 from ..gate import Gate
 from ..modules import NodeModules
 from .host_remarks import host_remarks
-from .placeholders import mark_placeholders
+from .placeholders import mark_fields, mark_placeholders
 from .scope import SERVICE_KINDS
 from .stored import NODES_FILE, OBJECT_FILES, REMARKS, PreviewFacts, read_facts
 from .variables import saves_path
@@ -63,6 +64,7 @@ def preview_host(action: Any, variables: Variables, folder: str, results_dir: st
         if result.get("traffic"):
             name_endpoints(result["traffic"], facts.pod_names)
             mark_placeholders(result["traffic"], facts.placeholders)
+        mark_fields(result.get(CAUSES, {}).get("services", {}), facts.placeholders)
         recorders[name].write(result)
     FINISHED.add(host.name)
     return not any(result.get("failed") for result in results.values())

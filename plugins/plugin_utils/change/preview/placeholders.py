@@ -6,8 +6,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Any
+
+from ....module_utils.kube_proxy.service_edits import ALLOCATED, Field
 
 MARK = "(placeholder)"
 
@@ -25,6 +27,15 @@ def mark_placeholders(traffic: dict[str, Any], placeholders: Collection[str]) ->
         for endpoint in {outcome["endpoint"] for outcome in change["after"]}:
             if any(part in placeholders for part in _parts(endpoint)[:2]):
                 change["text"] = re.sub(rf" {re.escape(endpoint)}(?= )", rf"\g<0> {MARK}", change["text"])
+
+
+def mark_fields(services: Mapping[str, tuple[str, list[Field]]], placeholders: Collection[str]) -> None:
+    """Add the same word to the new values in a result of ``service_edits``."""
+    for _sign, fields in services.values():
+        for index, (name, old, new) in enumerate(fields):
+            if name in ALLOCATED:
+                marked = (f"{value} {MARK}" if value in placeholders else value for value in new.split(", "))
+                fields[index] = name, old, ", ".join(marked)
 
 
 def _parts(destination: str) -> list[str]:
