@@ -27,6 +27,9 @@ _STEPS_PER_RECEIVER = 3_000
 #: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
 _MOST_SERVICE_PORTS = 32
+#: Connections that no rule translates are told apart by Service if they go to no more ports than this.
+_MOST_STOPPED_PORTS = 256
+LINK_LOCAL = network_ranges("fe80::/10")
 _NEW = single(STATES["NEW"])
 #: The source of a node whose addresses are not known, as in saved rules. No rule names it.
 _UNKNOWN_ADDRESS = single(ANY[1] - 1)
@@ -71,7 +74,9 @@ def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATI
     unfinished = "" if affected.complete else f"more than {limit} destinations are affected"
     for destination in destinations:
         try:
-            changes += compare_destination(before, after, destination, summaries)
+            # A client of a link-local address has such an address itself, so no node forwards its packets to a pod.
+            changes += [change for change in compare_destination(before, after, destination, summaries)
+                        if subtract(change.who.packets.destination, intersect(before.local, LINK_LOCAL))]
         except BudgetError as error:
             return TrafficDifference(changes, str(error))
         except NetfilterError as error:
@@ -107,12 +112,20 @@ def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_nod
                 yield TrafficChange(destination.rule, from_node, part, old_shares, new_shares)
 
 
-def _by_service_port(who: PacketClass) -> list[PacketClass]:
+def by_port(change: TrafficChange) -> list[TrafficChange]:
+    """Divide a change by protocol and port, if it has few enough ports to be about Services."""
+    ports = sum(end - first for first, end in intervals(change.who.packets.destination_port))
+    if ports > _MOST_STOPPED_PORTS:
+        return [change]
+    return [change._replace(who=part) for part in _by_service_port(change.who, _MOST_STOPPED_PORTS)]
+
+
+def _by_service_port(who: PacketClass, most: int = _MOST_SERVICE_PORTS) -> list[PacketClass]:
     """Divide a class by protocol and port, if it has few of them. Each may belong to another service port."""
     parts = [who]
     for position in (PROTOCOL, DESTINATION_PORT):
         numbers = [range(first, end) for first, end in intervals(who.packets[position])]
-        if sum(part.stop - part.start for part in numbers) <= _MOST_SERVICE_PORTS:
+        if sum(part.stop - part.start for part in numbers) <= most:
             parts = [part.restrict(position, single(number)) for part in parts for number in chain(*numbers)]
     return parts
 
