@@ -23,7 +23,7 @@ from .address_names import describe_by_names
 from .classes import Outcome, Shares, differs_for_others
 from .deciding_chains import chains_by_receiver
 from .destinations import Destinations, Place, is_translated
-from .difference import TrafficChange, compare_traffic
+from .difference import TrafficChange, by_port, compare_traffic
 from .effects import Effect, effects, result_of
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
@@ -224,7 +224,7 @@ def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
     rules, service_of = comparison.rules, comparison.service_of
     has_services = any(service_of(rule) for side in (rules.after, rules.before) for model in side.models.values()
                        for texts in model.expanded().values() for rule in texts)
-    for change in comparison.changes:
+    for change in _by_frontend(comparison) if has_services else comparison.changes:
         change = change._replace(before=_noticeable(change.before, rules), after=_noticeable(change.after, rules))
         if change.before == change.after or _stays_in_pod(change):
             continue
@@ -235,6 +235,14 @@ def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
             change, service = change._replace(rule=""), ""
         if service or subtract(change.who.packets.destination, rules.addresses.virtual) or is_translated(change):
             yield change, service
+
+
+def _by_frontend(comparison: _Comparison) -> Iterator[TrafficChange]:
+    """Yield the changes. One for several ports of the node or of a Service's address is divided among them."""
+    frontends = union([comparison.rules.before.local, comparison.destinations.of_services])
+    for change in comparison.changes:
+        is_whole = comparison.service_of(change.rule) or subtract(change.who.packets.destination, frontends)
+        yield from [change] if is_whole else by_port(change)
 
 
 def _goes_to_frontend(change: TrafficChange, comparison: _Comparison) -> bool:
