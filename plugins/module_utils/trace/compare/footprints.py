@@ -9,9 +9,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ..model.ranges import Ranges, intersect, subtract, union
+from ..model.ranges import Ranges, intersect, intervals, subtract, union
 from .rows import Row, RowContent
 from .traffic import LOSS
+
+#: A longer range of a Service's destinations, such as that of localhost, is looked up by its first address.
+_MOST_ADDRESSES = 256
 
 
 class Footprint(NamedTuple):
@@ -51,11 +54,12 @@ class Footprints:
     """The changed connections of one plan."""
 
     def __init__(self, rows: Iterable[tuple[Row, RowContent]]) -> None:
-        self._by_aspect: dict[tuple[str, str, str, str], list[Footprint]] = defaultdict(list)
+        self._by_aspect: dict[object, list[Footprint]] = defaultdict(list)
         for row, content in rows:
             footprint = Footprint.of(content)
             for aspect in {*aspects_of(row, content), *(effect.value for effect in row.effects)}:
-                self._by_aspect[row.family, row.service, row.interfaces, aspect].append(footprint)
+                for key in _keys(row, aspect, footprint):
+                    self._by_aspect[key].append(footprint)
 
     def has_some(self, row: Row, aspect: str, footprint: Footprint) -> bool:
         """Return whether some of these connections have that effect in this plan, too."""
@@ -72,4 +76,16 @@ class Footprints:
         return not subtract(footprint.destinations, union(other.destinations for other in others))
 
     def _overlapping(self, row: Row, aspect: str, footprint: Footprint) -> Iterator[Footprint]:
-        return filter(footprint.overlaps, self._by_aspect.get((row.family, row.service, row.interfaces, aspect), ()))
+        others = dict.fromkeys(other for key in _keys(row, aspect, footprint) for other in self._by_aspect.get(key, ()))
+        return filter(footprint.overlaps, others)
+
+
+def _keys(row: Row, aspect: str, footprint: Footprint) -> Iterator[object]:
+    """Yield what a row is looked up by. A frontend can have another Service or port name in another plan."""
+    key = row.family, row.interfaces, aspect
+    if not row.service:
+        yield key
+        return
+    for first, end in intervals(footprint.destinations):
+        for address in range(first, end) if end - first <= _MOST_ADDRESSES else [first]:
+            yield key, footprint.ports, address
