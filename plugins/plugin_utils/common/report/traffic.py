@@ -95,6 +95,8 @@ class Change(NamedTuple):
     is_only_from_node: bool = False
     #: The addresses of the node on which a node port opens or closes.
     node_addresses: tuple[str, ...] = ()
+    #: The same if a rule stops the connections on one side; empty for all addresses of the node.
+    stopped_addresses: tuple[str, ...] = ()
     #: The interfaces on which a filter ends or begins masquerading.
     interfaces: str = ""
     #: The networks in which the connections begin to use a fixed source address from another network.
@@ -212,6 +214,7 @@ def _read_change(change: Mapping[str, Any]) -> Change:
                   failing_clients=tuple(change.get("failing_clients", ())),
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
                   is_only_from_node=bool(change.get("only_from_node")), key=row_key(change),
+                  stopped_addresses=tuple(change.get("stopped_addresses", ())),
                   node_addresses=tuple(change.get("node_addresses", ())), other_networks=other_networks, **texts)
 
 
