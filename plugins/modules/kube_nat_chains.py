@@ -401,7 +401,8 @@ traffic:
       about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
     - A change of a Service has the C(addresses) and C(port) of its frontend, and C(frontend) says whether that is
       V(added), V(removed) or V(kept). A node port has no addresses. If it opens or closes on some addresses of the
-      node, C(node_addresses) has these. C(interfaces) names those on which a filter ends or begins masquerading.
+      node, C(node_addresses) has these, or C(stopped_addresses) if a rule stops the connections that it does not
+      translate. C(interfaces) names those on which a filter ends or begins masquerading.
     - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
       V(no-pod) or V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the
       hosts in new pools that pods lose.

@@ -22,7 +22,7 @@ from ..agent.last_input import items_in, last_objects, objects_of, recorded_para
 from ..agent.option_changes import earlier_values
 from ..cluster.input import with_one_file
 from ..cluster.lenient import mappings_among
-from ..kube_proxy.service_edits import service_edits
+from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
 from ..reconcile.dataplane import RunPlan
@@ -43,8 +43,8 @@ from ..trace.model.ranges import Ranges, intersect, only, union
 from ..trace.model.values import network_ranges
 from .outlook import begin_whole_run, entries_in, plans_on
 
-#: A cause is one of these kinds, a module, and the name of the option or of the entry.
-OPTION, OBJECTS, ENTRY = "option", "objects", "entry"
+#: A cause is one of these kinds, a module, and the name of the option, the entry or the Service.
+OPTION, OBJECTS, ENTRY, SERVICE = "option", "objects", "entry", "service"
 _Cause = tuple[str, str, str]
 _Run = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]
 #: No further plan begins after so many seconds.
@@ -67,6 +67,8 @@ class _Edit(NamedTuple):
     #: The options, if it is not about the objects.
     options: Sequence[str]
     old_params: Mapping[str, Any]
+    #: The old and new addresses of the edited Services, each with the name of its Service.
+    addresses: Sequence[tuple[str, str]] = ()
 
 
 class _Without(NamedTuple):
@@ -100,14 +102,24 @@ def causes(runs: Sequence[_Run], option_changes: Mapping[str, Sequence[Mapping[s
         if old is None or task.state != "present":
             continue
         result["known"].append(definition.name)
-        if old != new:
-            edits.append(_Edit(definition.name, (), _params_for(old)))
+        addresses: list[tuple[str, str]] = []
         if definition.has_services:
-            result["services"] = service_edits(items_in(old), items_in({**new, "cluster": task.cluster}))
+            result["services"], addresses = _edited_services(old, {**new, "cluster": task.cluster})
+        if old != new:
+            edits.append(_Edit(definition.name, (), _params_for(old), addresses))
     # Without another edit, each effect on a Service is that of its own objects.
     if any(edit.options for edit in edits) or not all(definition.has_services for definition, _params in runs):
         result.update(_Search(runs, is_joint, compares_all).result(edits))
     return result
+
+
+def _edited_services(old: Mapping[str, Any], new: Mapping[str, Any]) -> tuple[dict[str, Any], list[tuple[str, str]]]:
+    """Return the result of ``service_edits``, and the addresses of these Services."""
+    sides = items_in(old), items_in(new)
+    services = service_edits(*sides)
+    names = {*services, *(before for _sign, fields in services.values() for name, before, _after in fields
+                          if name == NAME)}
+    return services, [pair for items in sides for pair in services_by_address(items, names)]
 
 
 def _option_edits(definition: ModuleDefinition[ModuleOptions], changes: Sequence[Mapping[str, Any]]) -> Iterator[_Edit]:
@@ -248,11 +260,19 @@ def _ends(row: Row, content: RowContent) -> list[Ranges]:
     return ends[::-1] if is_about_clients else ends
 
 
+def _services_at(addresses: Sequence[tuple[str, str]], destinations: Ranges, family: str) -> list[str]:
+    """Return the Services that have one of the destinations."""
+    return sorted({name for address, name in addresses
+                   if family_of(address) == family and intersect(network_ranges(address), destinations)})
+
+
 def _named(other: _Without, row: Row, content: RowContent, entries: Sequence[str]) -> list[_Cause]:
     """Return the options of an edit, or else those of its entries that concern a row."""
     module = other.edit.module
     if other.edit.options:
         return [(OPTION, module, name) for name in other.edit.options]
+    if services := _services_at(other.edit.addresses, Footprint.of(content).destinations, row.family):
+        return [(SERVICE, module, name) for name in services]
     changed = [entry for entry in other.entries if family_of(entry.partition("/")[0]) == row.family]
     ends = _ends(row, content)
     candidates = [[entry for entry in changed if entry in entries],

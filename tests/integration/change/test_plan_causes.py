@@ -128,6 +128,14 @@ def test_a_renamed_service_has_one_entry_with_its_effects(host, tmp_path):
         "node1", "node port 30080: removed; clients fail"]
 
 
+def test_a_new_name_has_no_part_in_the_effect_of_an_option(host, tmp_path):
+    new = proxy(services=[service("www", **WEB["spec"])], nodeport_addresses=["192.0.2.0/24"],
+                endpoint_slices=[endpoint_slice("10.244.1.5", service_name="www")])
+    assert summary_of(host, tmp_path, proxy("10.244.1.5"), new)[1:] == [
+        "node ports close on localhost, 172.20.0.11: default/web 30080",
+        "~ Service default/www: name default/web → default/www node1"]
+
+
 def sticky(address, timeouts):
     return proxy(services=[service(f"web{number}", clusterIP=f"10.96.0.{number}", sessionAffinity="ClientIP",
                                    sessionAffinityConfig={"clientIP": {"timeoutSeconds": seconds}})
@@ -147,6 +155,87 @@ def test_a_shared_entry_has_the_values_of_its_services(host, tmp_path):
         "~ 4 Services: affinity timeout 60 s → 90 s node1")
     assert summary_of(host, tmp_path, old, sticky("10.244.1.", [90, 90, 90, 30]))[::4] == [
         "~ 4 Services: other affinity timeout node1", "default/web4: affinity timeout 60 s → 30 s"]
+
+
+def node_ports(*endpoints, policy="Local", **options):
+    """Return a Service with two node ports and an address of a load balancer. Its endpoints are on another node."""
+    ports = [{"name": name, "port": port, "nodePort": 30000 + port} for name, port in (("http", 80), ("https", 443))]
+    spec = {"lb": [options.pop("address", "198.51.100.1")], "ports": ports, "externalTrafficPolicy": policy}
+    slices = [endpoint_slice(*endpoints, name=port["name"], port_name=port["name"]) for port in ports]
+    return proxy(services=[service(**spec)], endpoint_slices=slices, detect_local={"cidrs": ["10.244.0.0/16"]},
+                 **options)
+
+
+def blocked(**options):
+    return {"service_loop_block": {**USUAL, "cidrs": ["10.96.0.0/12", "198.51.100.0/25"], **options}}
+
+
+@pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
+def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_path, endpoints):
+    shown = summary_of(host, tmp_path, node_ports(*endpoints), node_ports(*endpoints, mode="nftables"))
+    assert shown[1:] == ["node ports close on localhost: default/web 30080, default/web 30443"][:len(endpoints)]
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+@pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
+def test_node_port_addresses_only_close_ports_that_worked(host, tmp_path, mode, endpoints):
+    old, new = (node_ports(*endpoints, mode=mode, nodeport_addresses=networks)
+                for networks in (["192.0.2.0/24", "172.20.0.0/24"], ["192.0.2.0/24"]))
+    assert summary_of(host, tmp_path, old, new)[1:] == [
+        "node ports close on 172.20.0.11: default/web 30080, default/web 30443"][:len(endpoints)]
+
+
+def test_node_port_addresses_and_a_traffic_policy_have_their_own_effects(host, tmp_path):
+    assert summary_of(host, tmp_path, node_ports("10.244.2.5", policy="Cluster"),
+                      node_ports("10.244.2.5", nodeport_addresses=["192.0.2.0/24"]))[:3] == [
+        "LOSS ~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1",
+        "node ports close on localhost, 172.20.0.11: default/web 30080, default/web 30443",
+        "LOSS ~ Service default/web: externalTrafficPolicy Cluster → Local node1"]
+
+
+def test_link_local_addresses_have_no_node_ports_to_lose(host, tmp_path):
+    def modules(network):
+        return proxy(families=["ipv6"], services=[service(**{**WEB["spec"], "clusterIP": "fd00:96::20"})],
+                     endpoint_slices=[endpoint_slice("fd00:244::5", address_type="IPv6")], nodeport_addresses=[network])
+
+    for address in ("2001:db8:1::11/64", "fe80::77/64"):
+        host.ip("addr", "add", address, "dev", "eth0", "nodad")
+    assert summary_of(host, tmp_path, modules("::/0"), modules("2001:db8:1::/64")) == [
+        "~ kube_nat_chains: nodeport_addresses [::/0] → [2001:db8:1::/64] node1"]
+
+
+@pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
+def test_another_action_for_blocked_ranges_is_one_edit(host, tmp_path, dataplane):
+    ForkedModules(host, {**proxy("10.244.1.5"), **blocked(action="drop")}).results(check=False)
+    plan = ForkedModules(host, {**proxy("10.244.1.5"), **blocked(action="reject", dataplane=dataplane)}).plan()
+    shown = lines(fleet_of(plan, tmp_path))
+    assert "~ service_loop_block: action drop → reject node1" in shown
+    assert "connections are rejected instead of dropped" in " ".join(shown)
+    plan.results["service_loop_block"][CAUSES] = {"unfinished": "timed out"}
+    assert {entry.kind for entry in fleet_of(plan, tmp_path).entries} == {"option"}
+    assert not [line for line in shown if line.startswith("~ blocked")]
+
+
+def test_the_effects_of_a_new_address_stand_below_its_service(host, tmp_path):
+    old = {**node_ports("10.244.2.5"), **blocked(action="reject")}
+    new = {**node_ports("10.244.2.5", address="198.51.100.4"), **blocked(action="reject"),
+           "calico_masq": {**USUAL, "pools": [{"cidr": "10.245.0.0/16"}]}}
+    assert [line for line in summary_of(host, tmp_path, old, new) if not line.startswith("Warning")] == [
+        "LOSS ~ Service default/web: load balancer address 198.51.100.1 → 198.51.100.4 node1",
+        "198.51.100.1:443, 198.51.100.1:80: removed; clients fail", "198.51.100.4:443, 198.51.100.4:80: added",
+        "+ pool 10.245.0.0/16: not masqueraded node1", "its addresses no longer count as the outside"]
+
+
+def test_a_service_that_takes_the_address_of_another_one_has_the_effect(host, tmp_path):
+    def modules(*addresses, **options):
+        services = [service("app", clusterIP="10.96.0.11", externalIPs=list(addresses)),
+                    service(externalIPs=["198.51.100.1"])]
+        return proxy(services=services, endpoint_slices=[endpoint_slice("10.244.1.5"), endpoint_slice(
+            "10.244.1.6", name="app", service_name="app")], **options)
+
+    shown = summary_of(host, tmp_path, modules("198.51.100.1"), modules(masquerade_bit=13))
+    assert shown[1:] == ["~ Service default/app: externalIPs 198.51.100.1 → none node1",
+                         "198.51.100.1:80: other endpoints get the connections"]
 
 
 def test_a_filter_names_its_interface_and_spares_an_endpoint_behind_another(host, tmp_path):

@@ -14,16 +14,15 @@ from ..model.actions import NODE_ADDRESS
 from ..model.describe import LOCALHOST, describe_endpoint, networks
 from ..model.ranges import Ranges, intersect, only, subtract, union
 from ..model.rules import ACCEPT
-from ..model.values import LOOPBACK, address_and_port, network_ranges
+from ..model.values import LOOPBACK, address_and_port
 from .classes import Outcome, Shares
-from .difference import TrafficChange
+from .difference import LINK_LOCAL, TrafficChange
 from .effects import Effect, has_affinity, new_sources, result_of
 
 #: Of longer lists, only the endpoints that change are named.
 _MAX_ENDPOINTS = 4
 _MAX_ADDRESSES = 3
 _RESULT_TEXTS = {Effect.UNTRANSLATED: "not translated"}
-_LINK_LOCAL = network_ranges("fe80::/10")
 
 
 class Side(NamedTuple):
@@ -119,18 +118,24 @@ class Side(NamedTuple):
 
 def own_addresses(rules: RuleSet) -> Ranges:
     """Return the addresses that masquerading can choose from."""
-    return subtract(subtract(rules.local, LOOPBACK[rules.family]), _LINK_LOCAL)
+    return subtract(subtract(rules.local, LOOPBACK[rules.family]), LINK_LOCAL)
 
 
 def node_port_addresses(rules: RuleSet, changes: Sequence[TrafficChange]) -> dict[str, list[str]]:
-    """Return the field ``node_addresses`` if the node begins or ceases to translate a node port on some addresses."""
-    if any({result_of(outcome) for outcome in change.before} ^ {result_of(outcome) for outcome in change.after}
-           != {Effect.DELIVERED, Effect.UNTRANSLATED} for change in changes):
-        return {}
+    """Return the field ``node_addresses`` if the node begins or ceases to translate a node port on some addresses.
+
+    If a rule stops the connections that are not translated, the field is ``stopped_addresses``. In iptables mode, the
+    rule for a node port without local endpoints also applies on the addresses that have no node ports.
+    """
     addresses = intersect(union(change.who.packets.destination for change in changes), rules.local)
     names = [LOCALHOST] if intersect(addresses, LOOPBACK[rules.family]) else []
     names += networks(rules, intersect(addresses, own_addresses(rules)))
-    return {"node_addresses": names or list(networks(rules, addresses))}
+    differences = [{result_of(outcome) for outcome in change.before} ^ {result_of(outcome) for outcome in change.after}
+                   for change in changes]
+    if all(results == {Effect.DELIVERED, Effect.UNTRANSLATED} for results in differences):
+        return {"node_addresses": names}
+    is_stopped = any(Effect.DELIVERED in results for results in differences)
+    return {"stopped_addresses": names} if is_stopped and subtract(own_addresses(rules), addresses) else {}
 
 
 def foreign_address(rules: RuleSet, source: str) -> Ranges:

@@ -17,6 +17,7 @@ from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.compare.traffic import LOSS
+from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
 from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult
 from ...common.report.traffic import Change, Traffic
@@ -27,6 +28,11 @@ from .entries import EntryKind
 _ENTRIES = {EntryKind.FLOATING_IP: (FLOATING_IPS, "floating_ip"), EntryKind.POOL: (POOLS, "calico_masq"),
             EntryKind.RANGE: (BLOCKED_RANGES, "service_loop_block")}
 _OF_RANGES = {*STOPS, Effect.UNBLOCKED, Effect.REFUSED, Effect.DELIVERED}
+#: The options that select the addresses with node ports.
+_OF_NODE_PORTS = (("kube_nat_chains", "nodeport_addresses"), ("kube_nat_chains", "mode"))
+#: What a module reads besides the objects that have entries of their own.
+_OTHER_OBJECTS = {"kube_nat_chains": "Nodes or ServiceCIDRs", "calico_masq": "addresses of Nodes or pools",
+                  "floating_ip": "floating IPs", "service_loop_block": "blocked ranges"}
 
 
 class Edit(NamedTuple):
@@ -57,6 +63,7 @@ class CausedChange(NamedTuple):
     change: Change
     #: Names the other edits that it needs, or says that the cause is not certain.
     note: str = ""
+    is_of_option: bool = False
 
 
 class HostEdits:
@@ -80,7 +87,7 @@ class HostEdits:
         self.unedited: set[tuple[EntryKind, str]] = set()
         for kind, (key, module_name) in _ENTRIES.items():
             for name, old, new in outlook.changes(key) if outlook else ():
-                if self._is_edited(module_name, name):
+                if self._is_edited(module_name, name, None not in (old, new)):
                     edit = Edit(kind, name) if kind == EntryKind.FLOATING_IP else Edit(kind, name, old, new)
                     self._entries.setdefault(name, []).append(edit)
                 else:
@@ -110,12 +117,25 @@ class HostEdits:
                 for cause in self._causes(change, by_aspect.get(LOSS if change.is_loss else effect)):
                     effects.setdefault(cause, []).append(effect)
             for (edit, note), its_effects in effects.items():
-                # A Service adds or removes a node port as a whole.
-                is_whole = edit.kind == EntryKind.SERVICE and change.frontend != FrontendChange.KEPT
-                yield edit, CausedChange(self.host, change._replace(
-                    effects=tuple(its_effects), node_addresses=() if is_whole else change.node_addresses), note)
+                own = change._replace(effects=tuple(its_effects), node_addresses=self._node_addresses(edit, change))
+                yield edit, CausedChange(self.host, own, note, edit.kind == EntryKind.OPTION)
 
-    def _is_edited(self, module: str, entry: str) -> bool:
+    def _node_addresses(self, edit: Edit, change: Change) -> tuple[str, ...]:
+        """Return the addresses on which an edit opens or closes a node port."""
+        if edit.kind == EntryKind.SERVICE and change.frontend != FrontendChange.KEPT:
+            # A Service adds or removes a node port as a whole.
+            return ()
+        if change.node_addresses or edit not in (self._options.get(option) for option in _OF_NODE_PORTS):
+            return change.node_addresses
+        had, has = (any(outcome.endpoint for outcome in side) for side in (change.before, change.after))
+        if had != has and change.port and change.addresses in ((), (LOCALHOST,)):
+            return change.stopped_addresses or (THIS_NODE,)
+        return ()
+
+    def _is_edited(self, module: str, entry: str, has_other_value: bool) -> bool:
+        if has_other_value and module == "service_loop_block" and (module, "action") in self._options:
+            # The action is the only value of a range.
+            return False
         if module not in self._search.get("known", ()) or self._search.get("unfinished"):
             return True
         return module in self._search.get("entries", {}).get(entry, [module])
@@ -143,8 +163,10 @@ class HostEdits:
             return edits if module else self._entry_edits(change, name)
         if module == "kube_nat_chains" and change.service_name in self._service_names:
             return [self._service_edit(change.service_name)]
+        if kind == "service":
+            return [self._service_edit(name)]
         sharing = self._with_same_pod(change) if module == "kube_nat_chains" else []
-        return sharing or [Edit(EntryKind.OBJECT, f"other objects of {module}")]
+        return sharing or [Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))]
 
     def _service_edit(self, name: str) -> Edit:
         return Edit(EntryKind.SERVICE, self._service_names.get(name, name))
@@ -196,7 +218,7 @@ class HostEdits:
         if reason := self._search.get("unfinished"):
             return Edit(EntryKind.UNKNOWN, "unknown cause", detail=reason)
         if self._is_preview:
-            return Edit(EntryKind.OBJECT, "other objects")
+            return Edit(EntryKind.OBJECT, "objects of the cluster")
         known = self._search.get("known", ())
         if all(module.name in known or module.has_same_objects for module in self.changing if module.plan_sha256):
             return _DRIFT

@@ -34,7 +34,6 @@ _PHRASES = {Effect.DROPPED: "connections are dropped", Effect.REJECTED: "connect
             Effect.UNTRANSLATED: "connections no longer reach an endpoint",
             Effect.DELIVERED: "connections now get through", Effect.ENDPOINTS: "other endpoints get the connections",
             Effect.UNBLOCKED: "connections are no longer blocked",
-            Effect.REFUSED: "connections are refused in another way",
             Effect.UNKNOWN: "what happens to connections cannot be predicted",
             Effect.UNMASQUERADED: "connections keep their source address"}
 _WITHOUT_REPLIES = {Failure.UNMASQUERADED: "pods reach an endpoint outside without masquerading, and get no replies",
@@ -62,6 +61,8 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
         without = [*without, *OF_SOURCES]
     by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
+        if row.is_of_option and _keeps_failing(row.change):
+            continue
         for text, names_clients in _phrases(row.change, without):
             has_clients = names_clients and row.change.source not in ("anywhere", "any")
             phrase = _Phrase(text, row.change.is_loss, row.note, has_clients, bool(row.change.service))
@@ -140,6 +141,13 @@ def _is_health_check(change: Change) -> bool:
     return change.addresses in ((), (LOCALHOST,)) and {outcome.result for outcome in outcomes} == {"untranslated"}
 
 
+def _keeps_failing(change: Change) -> bool:
+    """Return whether a node port reaches no endpoint before or after a change, whatever rule it has."""
+    is_node_port = bool(change.port) and change.addresses in ((), (LOCALHOST,)) and not _is_health_check(change)
+    return is_node_port and not change.is_loss and Effect.UNKNOWN not in change.effects and not any(
+        outcome.endpoint for outcome in (*change.before, *change.after))
+
+
 def _phrases(change: Change, without: Collection[str]) -> list[tuple[str, bool]]:
     """Return what happens, and whether the line must name the clients."""
     if change.node_addresses:
@@ -198,6 +206,11 @@ def _phrase(effect: Effect, change: Change) -> str:
     if change.interfaces:
         return (f"pods that leave by {change.interfaces} are "
                 f"{'now' if effect == Effect.MASQUERADED else 'no longer'} masqueraded")
+    if effect == Effect.REFUSED:
+        old_share, new_share = (sum(outcome.percent for outcome in side if outcome.result == Effect.REJECTED)
+                                for side in (change.before, change.after))
+        new, old = ("rejected", "dropped") if new_share > old_share else ("dropped", "rejected")
+        return f"connections are {new} instead of {old}"
     if effect == Effect.AFFINITY:
         keeps = any(outcome.has_affinity for outcome in change.after)
         return f"clients {'now' if keeps else 'no longer'} keep their endpoint"
