@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from itertools import product
 
 from support.builders import endpoint, endpoint_slice, service
 from support.window_network import (
@@ -37,20 +38,28 @@ SERVICES = ["web", "shop", "mail"]
 ENDPOINTS = {**{pod: addresses for pod, (_node, addresses) in PODS.items()}, "neighbour": NEIGHBOUR, "distant": DISTANT}
 _PORTS = (80, 8000)
 NODE_PORT_NETWORKS = [["0.0.0.0/0", "::/0"], ["192.0.2.0/24", "2001:db8:1::/64"], ["172.20.0.0/24", "fd00:20::/64"]]
+#: Drift gives this address an endpoint.
+STRAY = "10.96.0.99"
+#: The values of each setting of a Service. A number selects one of two addresses or ports.
+_SETTINGS = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": [None, *ENDPOINTS],
+             "target": TARGET_PORTS, "suffix": ("", "-v2"), "families": (VERSIONS, (4,), (6,)), "cluster_ip": (0, 1),
+             "node_port": (0, 1), "balancer": (0, 1), "port_name": ("http", "www"), "affinity": (0, 60, 90),
+             "health_check": (0, 1), "ip_mode": ("VIP", "Proxy"),
+             **dict.fromkeys(("local", "internal_local", "restricted", "external_ips", "other_proxy"), (False, True))}
 
 
-def cluster_ip(name, version):
-    return f"{'10.96.0.' if version == 4 else 'fd00:96::'}{20 + SERVICES.index(name)}"
+def cluster_ip(name, version, choice=0):
+    return f"{'10.96.0.' if version == 4 else 'fd00:96::'}{20 + 10 * choice + SERVICES.index(name)}"
 
 
-def balancer_ips(name):
+def balancer_ips(name, choices=(0,)):
     """Return the addresses of a load balancer, each with the node that the router sends it to."""
-    return {f"{prefix}{130 + 10 * SERVICES.index(name) + number}": host
+    return {f"{prefix}{130 + 10 * SERVICES.index(name) + 4 * choice + number}": host for choice in choices
             for prefix in ("198.51.100.", "2001:db8:b::") for number, host in enumerate(NODES)}
 
 
-def node_port(name):
-    return 30020 + SERVICES.index(name)
+def node_port(name, choice=0):
+    return 30020 + 10 * choice + SERVICES.index(name)
 
 
 def attempts():
@@ -66,18 +75,32 @@ def attempts():
         yield from (Attempt(*client, address, 80) for client in (outside, *pods) for address in FLOATING_IPS
                     if version_of(address) == version)
         yield Attempt("neighbour", NEIGHBOUR[version], FAR[version], 80)
-        for name in SERVICES:
-            for port in _PORTS:
-                yield from (Attempt(*client, cluster_ip(name, version), port, name) for client in pods + nodes)
-                yield from (Attempt("outside", client[version], address, port, name) for client in (CLIENT, DISTANT)
-                            for address in balancer_ips(name) if version_of(address) == version)
-            yield from (Attempt(*outside, address, node_port(name), name) for _host, address in nodes)
-            yield from (Attempt("storage", STORAGE[version], addresses[version], node_port(name), name)
-                        for addresses in ON_ETH1.values())
+        for name, choice in product(SERVICES, (0, 1)):
+            yield from _service_attempts(name, choice, version, pods + nodes)
+    yield from (Attempt(pod, addresses[4], STRAY, 80) for pod, (_node, addresses) in PODS.items())
+
+
+def _service_attempts(name, choice, version, inside):
+    balancers = [address for address in balancer_ips(name, [choice]) if version_of(address) == version]
+    for port in _PORTS:
+        yield from (Attempt(*client, cluster_ip(name, version, choice), port, name) for client in inside)
+        yield from (Attempt("outside", client[version], address, port, name) for client in (CLIENT, DISTANT)
+                    for address in balancers)
+        yield from (Attempt(*client, address, port, name) for client in inside for address in balancers
+                    if node_of(client[0]) == balancer_ips(name, [choice])[address])
+    for host in NODES:
+        own = [client for client in inside if node_of(client[0]) == host]
+        for addresses, client in ((NODES, ("outside", CLIENT[version])), (ON_ETH1, ("storage", STORAGE[version]))):
+            yield from (Attempt(*each, addresses[host][version], node_port(name, choice), name)
+                        for each in (client, *own))
+
+
+def node_of(client):
+    return PODS[client][0] if client in PODS else client
 
 
 def _services():
-    return {name: {"port": 80, "type": kind, "local": False, "restricted": False, "endpoint": pod, "target": 80}
+    return {name: {**{key: values[0] for key, values in _SETTINGS.items()}, "type": kind, "endpoint": pod}
             for name, kind, pod in zip(SERVICES, ("NodePort", "LoadBalancer", "LoadBalancer"), PODS, strict=False)}
 
 
@@ -95,6 +118,7 @@ class Inventory:
     source: str = ""
     node_ports: list = field(default_factory=NODE_PORT_NETWORKS[0].copy)
     interface: str = ""
+    action: str = "drop"
     #: Whether kube-proxy has the other mode than that with which a test begins.
     is_switched: bool = False
 
@@ -104,8 +128,16 @@ class Inventory:
         return (self.source not in ("", "second") or not self.pools.keys().isdisjoint(DISABLED_POOLS)
                 or POOLS[1] in self.ranges or any(host != PODS[pod][0] for host, pod in self.floating.values()))
 
+    def may_fail_later(self, attempt):
+        """Whether a connection that a node passes on can still fail: on the next node, or for lack of replies."""
+        endpoint_name = self.services[attempt.service]["endpoint"] if attempt.service else None
+        has_all_pools = all(self.pools.get(pool) for pool in POOLS) and self.pools.keys() <= set(POOLS)
+        if endpoint_name in PODS:
+            return self.is_misleading
+        return self.is_misleading or not has_all_pools or bool(self.interface)
+
     def routes(self):
-        return {**{address: host for name in SERVICES for address, host in balancer_ips(name).items()},
+        return {**{address: host for name in SERVICES for address, host in balancer_ips(name, (0, 1)).items()},
                 **{address: host for address, (host, _pod) in self.floating.items()}}
 
     def options(self, host):
@@ -116,7 +148,7 @@ class Inventory:
                 "node_name": host, "nodeport_addresses": self.node_ports,
                 "detect_local": {"cidrs": ["10.244.0.0/15", "fd00:244::/31"]},
                 "services": [self._service(name) for name in SERVICES],
-                "endpoint_slices": [self._slice(name, version) for name in SERVICES for version in VERSIONS]},
+                "endpoint_slices": [item for name in SERVICES for item in self.objects(name)[1:]]},
             "calico_masq": {
                 "pools": [{"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": f"p{number}"},
                            "spec": {"cidr": cidr, "natOutgoing": masquerades, "disabled": cidr in DISABLED_POOLS}}
@@ -125,17 +157,18 @@ class Inventory:
                 "nat_outgoing_address": SECOND[host] if self.source == "second" else self.source},
             "floating_ip": {"mappings": [{"external": address, "internal": PODS[pod][1][version_of(address)]}
                                          for address, (owner, pod) in self.floating.items() if owner == host]},
-            "service_loop_block": {"cidrs": sorted(self.ranges)}}
+            "service_loop_block": {"cidrs": sorted(self.ranges), "action": self.action}}
 
     def edit(self, chance):
         """Make one edit, and return its description."""
-        edits = {self._masquerade: 4, self._pool: 3, self._range: 3, self._floating_ip: 4, self._edit_service: 8,
+        edits = {self._masquerade: 4, self._pool: 3, self._range: 3, self._floating_ip: 4, self._edit_service: 16,
                  self._mistake: 2, self._option: 6}
         return chance.choices(list(edits), list(edits.values()))[0](chance)
 
     def _option(self, chance):
         name, values = chance.choice([("node_ports", NODE_PORT_NETWORKS), ("node_ports", NODE_PORT_NETWORKS),
-                                      ("interface", ["", "eth0", "eth0", "eth+"]), ("is_switched", [False, True])])
+                                      ("interface", ["", "eth0", "eth0", "eth+"]), ("is_switched", [False, True]),
+                                      ("action", ["drop", "reject"])])
         setattr(self, name, chance.choice([value for value in values if value != getattr(self, name)]))
         return f"{name} {getattr(self, name)}"
 
@@ -168,13 +201,12 @@ class Inventory:
 
     def _edit_service(self, chance):
         name = chance.choice(SERVICES)
-        key = chance.choice(["port", "type", "local", "restricted", "target", *["endpoint"] * 3])
-        values = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": [None, *ENDPOINTS],
-                  "target": TARGET_PORTS}
-        if (name, key) == ("mail", "type"):
+        key = chance.choice([*_SETTINGS, "suffix", "families", "local", *["endpoint"] * 3])
+        # One Service keeps its addresses in all ranges for Services.
+        if name == "mail" and key in ("type", "families", "ip_mode", "other_proxy"):
             key = "port"
         settings = self.services[name]
-        settings[key] = chance.choice([value for value in values.get(key, (True, False)) if value != settings[key]])
+        settings[key] = chance.choice([value for value in _SETTINGS[key] if value != settings[key]])
         return f"Service {name}: {key} {settings[key]}"
 
     def _mistake(self, chance):
@@ -189,24 +221,59 @@ class Inventory:
             self.floating[chance.choice(FLOATING_IPS)] = "node1", "pod2-244"
         return f"{kind} {self.source}"
 
+    def keep_identities(self, old):
+        """Let each renamed Service keep a cluster IP. Otherwise it would be another Service."""
+        for name, settings in self.services.items():
+            if settings["suffix"] != old.services[name]["suffix"]:
+                settings["cluster_ip"] = old.services[name]["cluster_ip"]
+                if set(settings["families"]).isdisjoint(old.services[name]["families"]):
+                    settings["families"] = VERSIONS
+
+    def name_of(self, service_key):
+        return service_key + self.services[service_key]["suffix"]
+
+    def objects(self, name):
+        """Return a Service and its EndpointSlices."""
+        return [self._service(name), *(self._slice(name, version) for version in self.services[name]["families"])]
+
     def _service(self, name):
         settings = self.services[name]
-        port = {"name": "http", "port": settings["port"], "targetPort": settings["target"]}
-        spec = {"clusterIP": cluster_ip(name, 4), "clusterIPs": [cluster_ip(name, version) for version in VERSIONS],
-                "ipFamilies": ["IPv4", "IPv6"], "ports": [port], "type": settings["type"]}
+        port = {"name": settings["port_name"], "port": settings["port"]}
+        addresses = [cluster_ip(name, version, settings["cluster_ip"]) for version in settings["families"]]
+        spec = {"clusterIP": addresses[0], "clusterIPs": addresses, "ports": [port], "type": settings["type"],
+                "ipFamilies": [f"IPv{version}" for version in settings["families"]],
+                "internalTrafficPolicy": "Local" if settings["internal_local"] else "Cluster"}
+        if settings["affinity"]:
+            spec.update(sessionAffinity="ClientIP",
+                        sessionAffinityConfig={"clientIP": {"timeoutSeconds": settings["affinity"]}})
+        if settings["external_ips"]:
+            spec["externalIPs"] = self._external_addresses(name, 1 - settings["balancer"])
         if settings["type"] != "ClusterIP":
-            port["nodePort"] = node_port(name)
+            port["nodePort"] = node_port(name, settings["node_port"])
             spec["externalTrafficPolicy"] = "Local" if settings["local"] else "Cluster"
-        if settings["type"] != "LoadBalancer":
-            return service(name, **spec)
+        if settings["type"] == "LoadBalancer":
+            spec.update(self._of_balancer(name))
+        labels = {"service.kubernetes.io/service-proxy-name": "other"} if settings["other_proxy"] else {}
+        return service(self.name_of(name), labels=labels, **spec)
+
+    def _of_balancer(self, name):
+        settings = self.services[name]
+        fields = {"lb": [{"ip": address, "ipMode": settings["ip_mode"]}
+                         for address in self._external_addresses(name, settings["balancer"])]}
         if settings["restricted"]:
-            spec["loadBalancerSourceRanges"] = [f"{DISTANT[4]}/32", f"{DISTANT[6]}/128"]
-        ingress = [{"ip": address} for address in balancer_ips(name)]
-        return {**service(name, **spec), "status": {"loadBalancer": {"ingress": ingress}}}
+            fields["loadBalancerSourceRanges"] = [f"{DISTANT[4]}/32", f"{DISTANT[6]}/128"]
+        if settings["local"]:
+            fields["healthCheckNodePort"] = 1000 + node_port(name, settings["health_check"])
+        return fields
+
+    def _external_addresses(self, name, choice):
+        return [address for address in balancer_ips(name, [choice])
+                if version_of(address) in self.services[name]["families"]]
 
     def _slice(self, name, version):
-        target = self.services[name]["endpoint"]
+        settings = self.services[name]
+        target = settings["endpoint"]
         host = PODS[target][0] if target in PODS else "other"
         endpoints = [endpoint(ENDPOINTS[target][version], node=host, ready=True)] if target else []
-        return {**endpoint_slice(*endpoints, name=f"{name}-{version}", service_name=name),
-                "addressType": f"IPv{version}", "ports": [{"name": "http", "port": self.services[name]["target"]}]}
+        return endpoint_slice(*endpoints, name=f"{name}-{version}", service_name=self.name_of(name),
+                              port=settings["target"], port_name=settings["port_name"], address_type=f"IPv{version}")

@@ -53,6 +53,14 @@ class Attempt(NamedTuple):
     service: str = ""
 
 
+class Arrival(NamedTuple):
+    """What the server sees of a connection. All is empty if only the client has completed the handshake."""
+
+    source: str = ""
+    address: str = ""
+    port: int = 0
+
+
 def version_of(address):
     return 6 if ":" in address else 4
 
@@ -82,7 +90,7 @@ class WindowNetwork:
                              for address, name in addresses.items()))
 
     def working(self, attempts, seconds=0.0):
-        """Return the connections whose handshake succeeds. Without ``seconds``, the neighbours must be known."""
+        """Return the arrival of each connection that works. Without ``seconds``, the neighbours must be known."""
         with ThreadPoolExecutor(1) as pool:
             return pool.submit(self._working, attempts, seconds).result()
 
@@ -92,23 +100,35 @@ class WindowNetwork:
         with ExitStack() as stack:
             clients = {attempt: self._open(stack, attempt) for attempt in attempts}
             select.select([], [], [], seconds)
-            # These handshakes end after those that began before them.
-            for _round in range(3):
-                last = self._open(stack, Attempt("outside", CLIENT[4], NEIGHBOUR[4], 80))
-                waiting = select.poll()
-                waiting.register(last, select.POLLOUT)
-                assert waiting.poll(1000 * LONG), "the network passes no packets"
-            working = set()
+            self._wait_for_packets(stack)
+            working = []
             for attempt, client in clients.items():
                 with suppress(OSError):
                     client.getpeername()
-                    working.add(attempt)
+                    client.send(str(len(working)).encode())
+                    working.append(attempt)
+            self._wait_for_packets(stack)
+            arrivals = dict(self._arrivals())
+        return {attempt: arrivals.get(number, Arrival()) for number, attempt in enumerate(working)}
+
+    def _wait_for_packets(self, stack):
+        # These handshakes end after those that began before them.
+        for _round in range(3):
+            last = self._open(stack, Attempt("outside", CLIENT[4], NEIGHBOUR[4], 80))
+            waiting = select.poll()
+            waiting.register(last, select.POLLOUT)
+            assert waiting.poll(1000 * LONG), "the network passes no packets"
+
+    def _arrivals(self):
+        """Yield the number that each client has sent, with its arrival."""
         for server in self._servers:
             server.setblocking(False)
             with suppress(BlockingIOError):
                 while True:
-                    server.accept()[0].close()
-        return working
+                    connection, client = server.accept()
+                    with connection, suppress(OSError, ValueError):
+                        number, own = int(connection.recv(16, socket.MSG_DONTWAIT)), connection.getsockname()
+                        yield number, Arrival(*(end[0].removeprefix("::ffff:") for end in (client, own)), own[1])
 
     def _open(self, stack, attempt):
         enter_namespace(self.hosts[attempt.host].name)

@@ -29,6 +29,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict impor
 from support import random_windows
 from support.connections import LONG
 from support.planning import MODULES, ForkedModules
+from support.random_windows import STRAY
+from support.seen_effects import SeenEffects, expanded
 from support.window_network import NODES, PODS, STORAGE, WindowNetwork, version_of
 
 ROUNDS_OF_A_SEED = 5
@@ -37,7 +39,8 @@ ATTEMPTS = list(random_windows.attempts())
 KINDS = ["iptables", "nftables"]
 #: The attribute of an inventory, and the module, by option.
 OPTIONS = {"nodeport_addresses": ("node_ports", "kube_nat_chains"), "mode": ("is_switched", "kube_nat_chains"),
-           "interface_filter": ("interface", "calico_masq"), "nat_outgoing_address": ("source", "calico_masq")}
+           "interface_filter": ("interface", "calico_masq"), "nat_outgoing_address": ("source", "calico_masq"),
+           "action": ("action", "service_loop_block")}
 
 
 class QuickModules(ForkedModules):
@@ -110,6 +113,27 @@ class Windows:
             self._applied[host] = options
         self.network.route(inventory.routes())
 
+    def drift(self, inventory, chance):
+        """Add a rule to those of kube-proxy on a node, or remove one. Return the node."""
+        host = chance.choice(list(NODES))
+        node, pod = self.network.hosts[host], PODS[f"pod{host[-1]}-244"][1][4]
+        is_iptables = self._applied[host].pop("kube_nat_chains")["mode"] == "iptables"
+        settings = inventory.services["mail"]
+        address = random_windows.cluster_ip("mail", 4, settings["cluster_ip"])
+        if chance.random() < 0.5 or not settings["endpoint"] or settings["internal_local"]:
+            if is_iptables:
+                node.iptables("-t", "nat", "-I", "KUBE-SERVICES", "-d", STRAY, "-p", "tcp", "--dport", "80", "-j", "DNAT",
+                              "--to-destination", pod)
+            else:
+                node.exec("nft", f"add rule ip kube-proxy services ip daddr {STRAY} tcp dport 80 dnat to {pod}")
+        elif is_iptables:
+            rules = node.iptables("-t", "nat", "-S", "KUBE-SERVICES").splitlines()
+            node.iptables("-t", "nat", "-D", "KUBE-SERVICES",
+                          str(next(number for number, rule in enumerate(rules) if f" {address}/" in rule)))
+        else:
+            node.exec("nft", f"delete element ip kube-proxy service-ips {{ {address} . tcp . {settings['port']} }}")
+        return host
+
     def _options(self, inventory, host):
         kinds = dict.fromkeys(MODULES, {"dataplane": KINDS[self._seed // 2 % 2]})
         kinds["kube_nat_chains"] = {"mode": KINDS[(self._seed + inventory.is_switched) % 2]}
@@ -119,16 +143,13 @@ class Windows:
 
 def edits_between(old, new):
     """Return the module of each edit, by its kind and name."""
-    def objects(inventory, name):
-        return inventory._service(name), inventory._slice(name, 4)
-
     def differing(before, after):
         return [key for key in {**before, **after} if before.get(key) != after.get(key)]
 
     return {**{(EntryKind.OPTION, option): module for option, (name, module) in OPTIONS.items()
                if getattr(old, name) != getattr(new, name)},
-            **{(EntryKind.SERVICE, f"default/{name}"): "kube_nat_chains" for name in random_windows.SERVICES
-               if objects(old, name) != objects(new, name)},
+            **{(EntryKind.SERVICE, f"default/{new.name_of(name)}"): "kube_nat_chains"
+               for name in random_windows.SERVICES if old.objects(name) != new.objects(name)},
             **{(EntryKind.POOL, pool): "calico_masq" for pool in differing(old.pools, new.pools)},
             **{(EntryKind.FLOATING_IP, address): "floating_ip" for address in differing(old.floating, new.floating)},
             **{(EntryKind.RANGE, network): "service_loop_block" for network in old.ranges ^ new.ranges}}
@@ -143,7 +164,7 @@ def taken_back(entry, old, new):
         elif entry.kind == EntryKind.RANGE:
             result.ranges ^= {name}
         else:
-            key = name.removeprefix("default/")
+            key = name.removeprefix("default/").removesuffix("-v2")
             field = {EntryKind.SERVICE: "services", EntryKind.POOL: "pools"}.get(entry.kind, "floating")
             getattr(result, field).pop(key, None)
             getattr(result, field).update({key: getattr(old, field)[key]} if key in getattr(old, field) else {})
@@ -196,7 +217,7 @@ def wrong_addresses(entries, before, after, routes):
                      if (match := re.search(r"\[?([0-9a-f.:]{7,})\]?:(\d+)$", target))]
         if closed := re.match(r"node ports close on (.*?): default", effect.text):
             frontends = [(address, target.split()[1]) for target in effect.targets
-                         for address in _expanded(closed[1].split(", "))]
+                         for address in expanded(closed[1].split(", "))]
         for address, port in frontends:
             worked = {attempt for attempt in before if (attempt.destination, attempt.port) == (address, int(port))}
             # The router sends an address of a load balancer to one node only.
@@ -204,14 +225,21 @@ def wrong_addresses(entries, before, after, routes):
                 yield f"{address} port {port} keeps working: {effect.text}"
 
 
-def _expanded(addresses):
-    for address in addresses:
-        prefix, _bracket, numbers = address.partition("[")
-        yield from (prefix + number for number in re.findall(r"\d+", numbers) or [""])
+def may_change_no_rule(old, new):
+    """Yield the Services whose only edit is an endpoint that the nodes need not use."""
+    for name, settings in new.services.items():
+        without = copy.deepcopy(new)
+        without.services[name]["endpoint"] = old.services[name]["endpoint"]
+        if old.objects(name) == without.objects(name) and (settings["other_proxy"] or settings["internal_local"]):
+            yield EntryKind.SERVICE, f"default/{new.name_of(name)}"
 
 
-def wrong_entries(entries, inventories, changing):
-    edits = edits_between(*inventories)
+def wrong_entries(entries, inventories, changing, drifted):
+    edits, optional = edits_between(*inventories), set(may_change_no_rule(*inventories))
+    if drifted:
+        edits[EntryKind.DRIFT, "drift"] = "kube_nat_chains"
+        yield from (f"drift on {entry.hosts}" for entry in entries
+                    if entry.kind == EntryKind.DRIFT and list(entry.hosts) != [drifted])
     expected = Counter(edits.keys())
     if any(inventory.source == "second" for inventory in inventories):
         # Each node has its own value, so these are several edits.
@@ -219,7 +247,16 @@ def wrong_entries(entries, inventories, changing):
     shown = Counter((entry.kind, name) for entry in entries if entry.kind != EntryKind.NOTE
                     for name in entry.names or [entry.title])
     yield from (f"{number} entries for {edit}" for edit, number in shown.items() if number != expected[edit])
-    yield from (f"no entry for {edit}" for edit, module in edits.items() if module in changing and edit not in shown)
+    yield from (f"no entry for {edit}" for edit, module in edits.items()
+                if module in changing and edit not in shown and edit not in optional)
+
+
+def works_at_first(attempt):
+    if not (name := attempt.service):
+        return attempt.destination != STRAY
+    addresses = [random_windows.cluster_ip(name, version_of(attempt.source)),
+                 *(random_windows.balancer_ips(name) if name != "web" else ())]
+    return attempt.port == random_windows.node_port(name) or (attempt.port == 80 and attempt.destination in addresses)
 
 
 def lost(fleet, entry):
@@ -235,11 +272,10 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
     with ExitStack() as stack:
         windows, inventory, losses, problems = Windows(stack, tmp_path, seed), healthy, 0, []
         windows.apply(inventory)
-        expected = {attempt for attempt in ATTEMPTS if attempt.port != 8000 and not (
-            attempt.service == "web" and attempt.destination in random_windows.balancer_ips("web"))}
+        expected = set(filter(works_at_first, ATTEMPTS))
         end = time.monotonic() + LONG
-        while (before := windows.network.working(ATTEMPTS, 0.1)) != expected:
-            assert time.monotonic() < end, before ^ expected
+        while (before := windows.network.working(ATTEMPTS, 0.1)).keys() != expected:
+            assert time.monotonic() < end, before.keys() ^ expected
         for number in range(rounds):
             if inventory.is_misleading:
                 windows.apply(inventory := healthy)
@@ -249,9 +285,16 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
                 if chance.random() < 0.3:
                     setattr(inventory, name, value)
             edits = [inventory.edit(chance) for _edit in range(chance.randint(1, 4))]
+            inventory.keep_identities(old)
+            drifted = ""
+            # An edit of the same Service would explain the effects of the repair.
+            if chance.random() < 0.25 and old.objects("mail") == inventory.objects("mail"):
+                drifted = windows.drift(old, chance)
+                edits.append(f"drift on {drifted}")
+                before = windows.network.working(ATTEMPTS)
             fleet, wrong = windows.plan(inventory)
-            wrong += wrong_entries(fleet.entries, (old, inventory), windows.changing)
-            red = [entry for entry in fleet.entries if entry.is_loss]
+            wrong += wrong_entries(fleet.entries, (old, inventory), windows.changing, drifted)
+            red = [entry for entry in fleet.entries if entry.is_loss and entry.kind != EntryKind.DRIFT]
             # One edit of a window is taken back, because that costs another plan.
             if not wrong and red and lost(fleet, entry := red[number % len(red)]):
                 plans = windows.plans(taken_back(entry, old, inventory), QuickModules.plan_without_causes)
@@ -260,8 +303,9 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
                     wrong.append(f"the loss stays without {entry.head}")
             windows.apply(inventory)
             after = windows.network.working(ATTEMPTS)
-            wrong += [*wrong_losses(fleet.entries, before - after, (old, inventory)),
-                      *wrong_addresses(fleet.entries, before, after, inventory.routes())]
+            wrong += [*wrong_losses(fleet.entries, before.keys() - after.keys(), (old, inventory)),
+                      *wrong_addresses(fleet.entries, before.keys(), after.keys(), inventory.routes()),
+                      *SeenEffects(ATTEMPTS, before, after, (old, inventory)).unseen(fleet.entries)]
             report = [f"round {number}: {edits}", *(line for line, _is_red in terminal_lines(fleet.entries))]
             print(*report, *(f"WRONG: {text}" for text in wrong[:5]), sep="\n", flush=True)
             problems += [*report, *wrong[:5], f"before: {old}"] if wrong else []
