@@ -121,6 +121,8 @@ class Inventory:
     action: str = "drop"
     #: Whether kube-proxy has the other mode than that with which a test begins.
     is_switched: bool = False
+    #: The Nodes of the cluster that no run contacts.
+    other_nodes: set = field(default_factory=lambda: {"node3", "node4"})
 
     @property
     def is_misleading(self):
@@ -162,7 +164,7 @@ class Inventory:
     def edit(self, chance):
         """Make one edit, and return its description."""
         edits = {self._masquerade: 4, self._pool: 3, self._range: 3, self._floating_ip: 4, self._edit_service: 16,
-                 self._mistake: 2, self._option: 6}
+                 self._mistake: 2, self._option: 6, self._remove_node: 2}
         return chance.choices(list(edits), list(edits.values()))[0](chance)
 
     def _option(self, chance):
@@ -171,6 +173,11 @@ class Inventory:
                                       ("action", ["drop", "reject"])])
         setattr(self, name, chance.choice([value for value in values if value != getattr(self, name)]))
         return f"{name} {getattr(self, name)}"
+
+    def _remove_node(self, chance):
+        name = chance.choice(["node3", "node4"])
+        self.other_nodes.discard(name)
+        return f"remove {name}"
 
     def _masquerade(self, chance):
         first = chance.randrange(4)

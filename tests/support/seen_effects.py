@@ -8,6 +8,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from contextlib import suppress
+from functools import cache
 
 from support.random_windows import node_of
 from support.window_network import NODES, ON_ETH1, PODS, STORAGE
@@ -33,9 +34,9 @@ def _has_other_source(_attempt, old, new):
 
 
 #: What a connection must do, given its arrivals before and after, by the words of a harmless line.
-#: None: no connection can show it, because each Service has one endpoint, and no host has these addresses or ports.
+#: None: it has a condition, or no connection can show it: a Service has one endpoint, and some ports have no server.
 _EFFECTS = {
-    "keep their endpoint|health checks|no longer count as the outside|^default/[^ ]+(,|$)": None,
+    "depends on|does not contact|keep their endpoint|health checks|no longer count as the outside": None,
     "without endpoints|: removed|instead of|no longer blocked|unused addresses and ports are|connections are "
     "(dropped|rejected)|no longer reach|node ports close": _fails,
     ": added|now get through|node ports open": _begins,
@@ -50,6 +51,7 @@ class SeenEffects:
     def __init__(self, attempts, before, after, inventories):
         self._attempts, self._before, self._after = attempts, before, after
         self._old, self._new = inventories
+        self._frontends = {None, *((attempt.destination, attempt.port) for attempt in attempts)}
         self._routes = {**self._old.routes(), **self._new.routes(), **_OWNERS}
 
     def unseen(self, entries):
@@ -57,6 +59,8 @@ class SeenEffects:
         for entry in entries:
             for line in entry.effects:
                 words = next((words for words in _EFFECTS if re.search(words, line.text)), None)
+                yield from (f"no Service has {target}: {line.text}" for target in line.targets
+                            if _frontend(target) not in self._frontends)
                 if not line.is_loss and not words:
                     yield f"no check for: {line.text}"
                 elif effect := _breaks if line.is_loss else _EFFECTS[words]:
@@ -83,6 +87,12 @@ class SeenEffects:
         return host if host in NODES else self._routes.get(attempt.destination, "node1" * (host == "neighbour"))
 
 
+@cache
+def _frontend(target):
+    match = re.search(r"(?:^| )\[?([0-9a-f:]+(?=\])|[0-9.]+)\]?:(\d+)$", target)
+    return (match[1], int(match[2])) if match else None
+
+
 def _has_target(attempt, text, target):
     if "localhost" in target:
         return False
@@ -91,8 +101,8 @@ def _has_target(attempt, text, target):
             "this node" in ports[1] or attempt.destination in expanded(ports[1].split(", ")))
     if port := re.search(r"node port (\d+)$", target):
         return attempt.port == int(port[1]) and attempt.destination in _OWNERS
-    if frontend := re.search(r"(?:^| )\[?([0-9a-f:]+(?=\])|[0-9.]+)\]?:(\d+)$", target):
-        return (attempt.destination, attempt.port) == (frontend[1], int(frontend[2]))
+    if frontend := _frontend(target):
+        return (attempt.destination, attempt.port) == frontend
     if "pods that leave by eth1" in text:
         return attempt.host in PODS and attempt.destination in STORAGE.values()
     clients, _to, hosts = target.rpartition(" to ")

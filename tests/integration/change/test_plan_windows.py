@@ -3,13 +3,15 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """In random windows, each edit has one entry, and an entry is red exactly if its edit breaks real connections.
 
-``NODENET_PLAN_ROUNDS=200`` runs that many rounds.
+Each effect that a line names is seen in these connections, too. ``NODENET_PLAN_ROUNDS=200`` runs that many rounds.
 """
 
 from __future__ import annotations
 
 import copy
+import hashlib
 import ipaddress
+import json
 import os
 import random
 import re
@@ -25,8 +27,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import Risk, judge
 from support import random_windows
+from support.builders import kubernetes_node
 from support.connections import LONG
 from support.planning import MODULES, ForkedModules
 from support.random_windows import STRAY
@@ -37,6 +40,7 @@ ROUNDS_OF_A_SEED = 5
 SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", "20")) // ROUNDS_OF_A_SEED)
 ATTEMPTS = list(random_windows.attempts())
 KINDS = ["iptables", "nftables"]
+_OF_REMOVAL = ("mode", "dataplane", "backend", "state_dir")
 #: The attribute of an inventory, and the module, by option.
 OPTIONS = {"nodeport_addresses": ("node_ports", "kube_nat_chains"), "mode": ("is_switched", "kube_nat_chains"),
            "interface_filter": ("interface", "calico_masq"), "nat_outgoing_address": ("source", "calico_masq"),
@@ -66,14 +70,15 @@ class Windows:
     def __init__(self, stack, folder, seed):
         self.network, self._applied = WindowNetwork(stack), {host: {} for host in NODES}
         self._folders, self._seed = (folder / str(number) for number in count()), seed
+        self._folder, self._last_plans = folder, {}
         #: The modules whose rules change in the last plan.
         self.changing = set()
 
     def plan(self, inventory):
         """Return what a plan says about all nodes, and where that differs from what apply refuses and accepts."""
-        plans = self.plans(inventory)
-        self.changing = {name for plan in plans.values() for name, result in plan.results.items()
-                         if result["plan_sha256"]}
+        plans = self._last_plans = self.plans(inventory)
+        self.changing = {name for host, plan in plans.items() for name, result in plan.results.items()
+                         if result["plan_sha256"] and self._applied[host]}
         fleet, is_refused = self.judge(plans, [])
         red = {subject for entry in fleet.entries if entry.is_loss for subject in entry.subjects}
         refused, wrong = {harm.subject for harm in fleet.verdict.refused}, []
@@ -100,7 +105,7 @@ class Windows:
         for host, plan in plans.items():
             plan.record(str(folder), host, gate)
         fleet = read_fleet(folder, NODES, {})
-        assert not fleet.failed
+        assert fleet.failed.keys() == NODES.keys() - plans.keys()
         return fleet, any(judge({host: plan.evidence(gate)}, taken_over=fleet.verdict.taken_over).refused
                           for host, plan in plans.items())
 
@@ -113,17 +118,43 @@ class Windows:
             self._applied[host] = options
         self.network.route(inventory.routes())
 
-    def drift(self, inventory, chance):
-        """Add a rule to those of kube-proxy on a node, or remove one. Return the node."""
-        host = chance.choice(list(NODES))
+    def without(self, stopped):
+        """Yield what is wrong with the last plan if a node is down."""
+        fleet = self.judge({host: plan for host, plan in self._last_plans.items() if host != stopped}, [])[0]
+        if fleet.verdict.risk == Risk.NO_LOSS:
+            yield f"no loss, although {stopped} is down"
+        yield from (f"{stopped} is down, and has the entry {entry.head}" for entry in fleet.entries
+                    if stopped in entry.hosts and entry.edits)
+
+    def disturb(self, number, old, new, chance):
+        """Change the rules of a node in two of five rounds. Return the node with drift, and the new node."""
+        event, host = (self._seed + number) % 5, chance.choice(list(NODES))
+        if event == 2:
+            # An edit of the same Service would explain the effects of the repair.
+            self._drift(host, old, chance.random() < 0.5 and old.objects("mail") == new.objects("mail"))
+            return host, ""
+        if event == 3:
+            self._reinstall(host, old)
+            return "", host
+        return "", ""
+
+    def _reinstall(self, host, inventory):
+        """Remove all rules from a node, so that it is new in the next plan."""
+        QuickModules(self.network.hosts[host], {
+            name: {"state": "absent", **{key: value for key, value in options.items() if key in _OF_REMOVAL}}
+            for name, options in self._options(inventory, host).items()}).results(check=False)
+        self._applied[host] = {}
+
+    def _drift(self, host, inventory, removes):
+        """Add a rule to those of kube-proxy on a node, or remove one."""
         node, pod = self.network.hosts[host], PODS[f"pod{host[-1]}-244"][1][4]
         is_iptables = self._applied[host].pop("kube_nat_chains")["mode"] == "iptables"
         settings = inventory.services["mail"]
         address = random_windows.cluster_ip("mail", 4, settings["cluster_ip"])
-        if chance.random() < 0.5 or not settings["endpoint"] or settings["internal_local"]:
+        if not removes or not settings["endpoint"] or settings["internal_local"]:
             if is_iptables:
-                node.iptables("-t", "nat", "-I", "KUBE-SERVICES", "-d", STRAY, "-p", "tcp", "--dport", "80", "-j", "DNAT",
-                              "--to-destination", pod)
+                node.iptables("-t", "nat", "-I", "KUBE-SERVICES", "-d", STRAY, "-p", "tcp", "--dport", "80",
+                              "-j", "DNAT", "--to-destination", pod)
             else:
                 node.exec("nft", f"add rule ip kube-proxy services ip daddr {STRAY} tcp dport 80 dnat to {pod}")
         elif is_iptables:
@@ -132,13 +163,19 @@ class Windows:
                           str(next(number for number, rule in enumerate(rules) if f" {address}/" in rule)))
         else:
             node.exec("nft", f"delete element ip kube-proxy service-ips {{ {address} . tcp . {settings['port']} }}")
-        return host
 
     def _options(self, inventory, host):
         kinds = dict.fromkeys(MODULES, {"dataplane": KINDS[self._seed // 2 % 2]})
         kinds["kube_nat_chains"] = {"mode": KINDS[(self._seed + inventory.is_switched) % 2]}
-        return {name: {**options, **kinds[name], "backend": "nft", "state_dir": "/nonexistent/plan"}
-                for name, options in copy.deepcopy(inventory.options(host)).items()}
+        modules = copy.deepcopy(inventory.options(host))
+        proxy = modules["kube_nat_chains"]
+        nodes = [kubernetes_node(name) for name in sorted({*NODES, *inventory.other_nodes})]
+        export = json.dumps({"kind": "List", "items": [*nodes, *proxy.pop("services"), *proxy.pop("endpoint_slices")]})
+        digest = hashlib.sha256(export.encode()).hexdigest()
+        (self._folder / f"{digest}.json").write_text(export)
+        proxy.update(cluster=str(self._folder / f"{digest}.json"), cluster_sha256=digest)
+        return {name: {**options, **kinds[name], "backend": "nft", "state_dir": str(self._folder / host)}
+                for name, options in modules.items()}
 
 
 def edits_between(old, new):
@@ -234,8 +271,28 @@ def may_change_no_rule(old, new):
             yield EntryKind.SERVICE, f"default/{new.name_of(name)}"
 
 
-def wrong_entries(entries, inventories, changing, drifted):
-    edits, optional = edits_between(*inventories), set(may_change_no_rule(*inventories))
+def beside_new_node(inventories, joined):
+    """Return the inventories without the floating IPs that belong to the first rules of a new node."""
+    old, new = copy.deepcopy(inventories)
+    old.floating = {address: place for address, place in old.floating.items() if place[0] != joined}
+    new.floating = {address: place for address, place in new.floating.items()
+                    if place[0] != joined or address in old.floating}
+    return old, new
+
+
+def wrong_nodes(entries, inventories, joined):
+    old, new = inventories
+    expected = [*(("-", name) for name in old.other_nodes - new.other_nodes), *([("+", joined)] if joined else ())]
+    shown = [(entry.sign, name) for entry in entries if entry.kind == EntryKind.NODE for name in entry.names]
+    if sorted(shown) != sorted(expected):
+        yield f"the nodes {shown} have entries instead of {expected}"
+    yield from (f"the new node has a part in {entry.head}" for entry in entries
+                if joined in entry.hosts and entry.kind not in (EntryKind.NODE, EntryKind.FLOATING_IP))
+
+
+def wrong_entries(entries, inventories, changing, drifted, joined):
+    yield from wrong_nodes(entries, inventories, joined)
+    edits, optional = edits_between(*beside_new_node(inventories, joined)), set(may_change_no_rule(*inventories))
     if drifted:
         edits[EntryKind.DRIFT, "drift"] = "kube_nat_chains"
         yield from (f"drift on {entry.hosts}" for entry in entries
@@ -243,8 +300,8 @@ def wrong_entries(entries, inventories, changing, drifted):
     expected = Counter(edits.keys())
     if any(inventory.source == "second" for inventory in inventories):
         # Each node has its own value, so these are several edits.
-        expected[EntryKind.OPTION, "nat_outgoing_address"] *= len(NODES)
-    shown = Counter((entry.kind, name) for entry in entries if entry.kind != EntryKind.NOTE
+        expected[EntryKind.OPTION, "nat_outgoing_address"] *= len(NODES.keys() - {joined})
+    shown = Counter((entry.kind, name) for entry in entries if entry.kind not in (EntryKind.NOTE, EntryKind.NODE)
                     for name in entry.names or [entry.title])
     yield from (f"{number} entries for {edit}" for edit, number in shown.items() if number != expected[edit])
     yield from (f"no entry for {edit}" for edit, module in edits.items()
@@ -286,17 +343,16 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
                     setattr(inventory, name, value)
             edits = [inventory.edit(chance) for _edit in range(chance.randint(1, 4))]
             inventory.keep_identities(old)
-            drifted = ""
-            # An edit of the same Service would explain the effects of the repair.
-            if chance.random() < 0.25 and old.objects("mail") == inventory.objects("mail"):
-                drifted = windows.drift(old, chance)
-                edits.append(f"drift on {drifted}")
+            drifted, joined = windows.disturb(number, old, inventory, chance)
+            if drifted or joined:
+                edits.append(f"drift on {drifted}" if drifted else f"{joined} is new")
                 before = windows.network.working(ATTEMPTS)
             fleet, wrong = windows.plan(inventory)
-            wrong += wrong_entries(fleet.entries, (old, inventory), windows.changing, drifted)
-            red = [entry for entry in fleet.entries if entry.is_loss and entry.kind != EntryKind.DRIFT]
+            wrong += [*wrong_entries(fleet.entries, (old, inventory), windows.changing, drifted, joined),
+                      *windows.without(chance.choice(list(NODES)))]
+            red = [entry for entry in fleet.entries if entry.is_loss]
             # One edit of a window is taken back, because that costs another plan.
-            if not wrong and red and lost(fleet, entry := red[number % len(red)]):
+            if not (wrong or drifted or joined) and red and lost(fleet, entry := red[number % len(red)]):
                 plans = windows.plans(taken_back(entry, old, inventory), QuickModules.plan_without_causes)
                 without = windows.judge(plans, [])[0]
                 if lost(fleet, entry) <= lost(without, entry):
