@@ -128,6 +128,22 @@ def test_a_renamed_service_has_one_entry_with_its_effects(host, tmp_path):
         "node1", "node port 30080: removed; clients fail"]
 
 
+def test_a_renamed_service_without_endpoints_keeps_its_frontends(host, tmp_path):
+    assert summary_of(host, tmp_path, proxy("10.244.1.5"), proxy(services=[service("www", **WEB["spec"])]))[1:] == [
+        "10.96.0.10:80, node port 30080: no endpoints are left; clients fail"]
+
+
+def test_a_blocked_range_that_may_come_first_is_no_traffic_policy(host, tmp_path):
+    old, new = ({**proxy(*endpoints), **blocked(dataplane="nftables")} for endpoints in (["10.244.1.5"], []))
+    assert "Local" not in " ".join(summary_of(host, tmp_path, old, new))
+
+
+def test_a_cluster_ip_has_no_node_port(host, tmp_path):
+    new = proxy(services=[service(**{**WEB["spec"], "clusterIP": "10.96.0.11"})], mode="nftables")
+    shown = summary_of(host, tmp_path, proxy("10.244.1.5", mode="nftables"), new)
+    assert not [line for line in shown if ":30080" in line]
+
+
 def test_a_new_name_has_no_part_in_the_effect_of_an_option(host, tmp_path):
     new = proxy(services=[service("www", **WEB["spec"])], nodeport_addresses=["192.0.2.0/24"],
                 endpoint_slices=[endpoint_slice("10.244.1.5", service_name="www")])
@@ -191,6 +207,12 @@ def test_node_port_addresses_and_a_traffic_policy_have_their_own_effects(host, t
         "LOSS ~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1",
         "node ports close on localhost, 172.20.0.11: default/web 30080, default/web 30443",
         "LOSS ~ Service default/web: externalTrafficPolicy Cluster → Local node1"]
+
+
+def test_a_line_omits_the_link_local_gateway_of_pods(host, tmp_path):
+    host.ip("addr", "add", "169.254.1.1/32", "dev", "eth1")
+    assert summary_of(host, tmp_path, proxy("10.244.1.5"), proxy("10.244.1.5", nodeport_addresses=["192.0.2.0/24"]))[
+        1:] == ["node ports close on localhost, 172.20.0.11: default/web 30080"]
 
 
 def test_link_local_addresses_have_no_node_ports_to_lose(host, tmp_path):

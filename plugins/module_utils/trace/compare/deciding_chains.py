@@ -13,12 +13,12 @@ from ..model.ranges import ANY, Ranges
 from ..model.rules import DNAT
 
 
-def chains_by_receiver(ends: Iterable[End]) -> dict[tuple[Ranges, Ranges], list[str]]:
-    """Return the deciding chains for each address and port of an ``Outcome``. The ends must have their steps."""
-    chains: dict[tuple[Ranges, Ranges], list[str]] = {}
-    for _verdict, branch in ends:
+def chains_by_receiver(ends: Iterable[End]) -> dict[tuple[str, Ranges, Ranges], list[str]]:
+    """Return the deciding chains for each verdict, address and port of an ``Outcome``. The ends need their steps."""
+    chains: dict[tuple[str, Ranges, Ranges], list[str]] = {}
+    for verdict, branch in ends:
         address, port = (branch.packets.destination, branch.packets.destination_port) if branch.original else ((), ())
-        chains[address, port] = chains[address, ANY] = deciding_chains(branch)
+        chains[verdict, address, port] = chains[verdict, address, ANY] = deciding_chains(branch)
     return chains
 
 

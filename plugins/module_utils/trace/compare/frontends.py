@@ -5,12 +5,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 from ...text_enum import TextEnum
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Packets
-from ..model.ranges import ANY, Ranges, single, union
+from ..model.ranges import ANY, Ranges, intersect, single, union
 from .affected import Destination, matching
 
 _PROXY_TABLE = "kube-proxy"
@@ -41,11 +42,20 @@ def has_proxy_rules(rules: RuleSet) -> bool:
 
 
 def has_frontend(rules: RuleSet, service: str, packets: Packets, service_of: Callable[[str], str]) -> bool:
-    """Return whether a rule of a service port names the port of these packets, and matches them."""
+    """Return whether a rule of a service port names the port of these packets, and matches them.
+
+    That can be a rule of another Service than ``service``, as after a change of its name.
+    """
     name, any_port = service.partition(":")[0], Destination(packets.destination, packets.protocol)
+    port = re.compile(rf"(?<![\w.:]){packets.destination_port[0]}(?![\w.:])")
+    is_node_port = bool(intersect(packets.destination, rules.local))
+    word = str(packets.destination_port[0]) if is_node_port else rules.address_text(packets.destination[0])
     for model in rules.models.values():
-        for rule in (rule for texts in model.expanded().values() for rule in texts if name in rule):
+        for rule in (rule for texts in model.expanded().values() for rule in texts
+                     if name in rule or (word in rule and port.search(rule))):
             ports = {branch.entered.destination_port for branch in matching(model, rule, any_port)} - {ANY}
-            if packets.destination_port in ports and service_of(rule).partition(":")[0] == name:
+            # The rule of a node port has no address, but only packets to the node get there.
+            has_address = is_node_port or model.destination(rule) is not None
+            if packets.destination_port in ports and has_address and service_of(rule):
                 return True
     return False

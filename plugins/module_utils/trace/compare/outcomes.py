@@ -33,7 +33,8 @@ class Side(NamedTuple):
     #: What connections that keep their destination are called, such as ``forwarded``; empty for the usual term.
     label: str = ""
 
-    def outcomes(self, chains: Mapping[tuple[Ranges, Ranges], Sequence[str]] | None = None) -> list[dict[str, Any]]:
+    def outcomes(self, chains: Mapping[tuple[str, Ranges, Ranges], Sequence[str]] | None = None,
+                 ) -> list[dict[str, Any]]:
         """Return the entries of ``before`` or ``after``, the most frequent first."""
         entries = []
         for outcome, share in self._ordered():
@@ -44,7 +45,7 @@ class Side(NamedTuple):
                         "affinity": outcome.has_affinity}
             entry.update({key: value for key, value in optional.items() if value})
             if chains is not None:
-                entry["chains"] = chains.get((outcome.address, outcome.port), ())
+                entry["chains"] = chains.get((outcome.verdict, outcome.address, outcome.port), ())
             entries.append(entry)
         return entries
 

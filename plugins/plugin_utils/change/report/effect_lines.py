@@ -21,12 +21,16 @@ from ..preview.placeholders import MARK
 from .causes import CausedChange
 from .entries import EffectLine
 
-IS_ADDED = "added"
+IS_ADDED, _REMOVED = "added", "removed"
 #: A line names so many targets, and so many addresses of nodes one by one.
 _MAX_TARGETS, _MAX_ADDRESSES = 6, 4
 _many_pools = re.compile(r"(?:pods of the pool [^ ,]+, ){2,}pods of the pool [^ ,]+(?=,|$)")
 #: The exceptions of one kind of client, if another kind follows.
 _exceptions = re.compile(r"except .*?(?=, (?:pods|the outside|this node))")
+#: The end of the text of a change that the rules alone do not decide.
+_condition = re.compile(r"\((depends on .*)\)$")
+_UNUSED = "unused addresses and ports of the blocked range"
+_LINK_LOCAL = "169.254."
 #: The chains in which kube-proxy refuses a frontend that lacks endpoints.
 _WITHOUT_ENDPOINTS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "service-endpoints-check", "nodeport-endpoints-check",
                       "reject-chain")
@@ -59,17 +63,26 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
     if any(row.change.is_loss for row in rows):
         # The details of the report have the harmless new sources.
         without = [*without, *OF_SOURCES]
+    lost = {(row.host, target) for row in rows if row.change.is_loss for target in _targets(row.change, names_services)}
     by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
         if row.is_of_option and _keeps_failing(row.change):
             continue
         for text, names_clients in _phrases(row.change, without):
             has_clients = names_clients and row.change.source not in ("anywhere", "any")
-            phrase = _Phrase(text, row.change.is_loss, row.note, has_clients, bool(row.change.service))
+            phrase = _Phrase(text, row.change.is_loss, _note(row), has_clients, bool(row.change.service))
             for target in _targets(row.change, names_services):
-                by_phrase[phrase][target].append(row)
+                # Some clients of a removed frontend can have failed already.
+                if text != _REMOVED or (row.host, target) not in lost:
+                    by_phrase[phrase][target].append(row)
     lines = [line for phrase, by_target in by_phrase.items() for line in _lines(phrase, by_target, hosts)]
     return sorted(lines, key=lambda line: not line.is_loss)
+
+
+def _note(row: CausedChange) -> str:
+    """Return the note of a row, and the condition of a harmless effect. A loss counts under any condition."""
+    condition = None if row.change.is_loss else _condition.search(row.change.text)
+    return "; ".join(filter(None, [row.note, condition and condition[1]]))
 
 
 def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Collection[str]) -> Iterator[EffectLine]:
@@ -87,6 +100,8 @@ def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Col
 
 def _text(phrase: _Phrase, targets: Sequence[str], changes: Sequence[Change]) -> str:
     named = join_first(targets, _MAX_TARGETS)
+    if named.count(_UNUSED) > 1:
+        named = named.replace(f", {_UNUSED}", ",").replace(_UNUSED, f"{_UNUSED}s")
     if changes[0].node_addresses:
         return f"{phrase.text} on {_addresses(changes)}: {named}"
     if changes[0].interfaces and not changes[0].service:
@@ -107,6 +122,7 @@ def _count_pools(match: re.Match[str]) -> str:
 
 def _addresses(changes: Iterable[Change]) -> str:
     addresses = {address for change in changes for address in change.node_addresses}
+    addresses = {address for address in addresses if not address.startswith(_LINK_LOCAL)} or addresses
     others = sorted(addresses - {LOCALHOST})
     if len(others) > _MAX_ADDRESSES:
         others = compact_hosts(others).split(", ")
@@ -181,7 +197,7 @@ def _frontend_phrase(change: Change) -> str:
         return f"{IS_ADDED}; connections that passed the node fail" if is_added else "removed; clients fail"
     if is_added and _lacks_endpoints(change, Effect.REJECTED):
         return f"{IS_ADDED} without endpoints, so connections are rejected"
-    return IS_ADDED if is_added else "removed"
+    return IS_ADDED if is_added else _REMOVED
 
 
 def _loss_phrase(change: Change) -> tuple[str, bool]:
