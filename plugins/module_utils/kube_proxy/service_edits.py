@@ -185,8 +185,7 @@ def _balancer_fields(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator
 
 def _slice_port_names(old: Sequence[_Object], new: Sequence[_Object]) -> Iterator[Field]:
     """Yield the names by which the ports of endpoints belong to those of the Service."""
-    names = [sorted({str(port.get("name") or _NONE) for item in side for port in mappings_among(item.get("ports"))})
-             for side in (old, new)]
+    names = [sorted(dict(_target_ports(side))) for side in (old, new)]
     if all(names):
         yield from _changed("port names of endpoints", *names)
 
@@ -194,14 +193,13 @@ def _slice_port_names(old: Sequence[_Object], new: Sequence[_Object]) -> Iterato
 def _slice_fields(old: Sequence[_Object], new: Sequence[_Object]) -> Iterator[Field]:
     before, after = _endpoints(old), _endpoints(new)
     ready = [{address for address, endpoint in side.items() if _is_ready(endpoint)} for side in (before, after)]
-    ports = [{str(port.get("name") or _NONE): str(port.get("port")) for item in side
-              for port in mappings_among(item.get("ports"))} for side in (old, new)]
-    numbers = [{str(port.get("port")) for item in side for port in mappings_among(item.get("ports"))}
-               for side in (old, new)]
+    ports = _target_ports(old), _target_ports(new)
+    numbers = [{number for _name, number in side} for side in ports]
     fields = list(endpoint_fields(ready[0], ready[1], numbers[0], numbers[1]))
-    if TARGET_PORTS not in (field[0] for field in fields) and not (fields and numbers[0] != numbers[1]):
+    if numbers[0] == numbers[1] or not fields:
         # Two ports can exchange their numbers, or get the same one.
-        fields += _pairwise(TARGET_PORTS, [(ports[0].get(name, port), port) for name, port in ports[1].items()])
+        fields += _pairwise(TARGET_PORTS, [(dict(ports[0]).get(name, port), port) for name, port in ports[1]
+                                           if (name, port) not in ports[0]])
     yield from fields or _other_endpoint_fields(before, after)
 
 
@@ -213,6 +211,12 @@ def _other_endpoint_fields(old: Mapping[str, _Object], new: Mapping[str, _Object
     yield from _pairwise(_NODES, [(before.get("nodeName") or _NONE, after.get("nodeName") or _NONE)
                                   for before, after in pairs])
     yield from _pairwise(_HINTS, [(_hints(before), _hints(after)) for before, after in pairs])
+
+
+def _target_ports(slices: Sequence[_Object]) -> list[tuple[str, str]]:
+    """Return the name and the number of each port."""
+    return sorted({(str(port.get("name") or _NONE), str(port.get("port")))
+                   for item in slices for port in mappings_among(item.get("ports"))})
 
 
 def _endpoints(slices: Sequence[_Object]) -> dict[str, _Object]:

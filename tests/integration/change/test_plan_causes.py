@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import ExitStack
 
 import pytest
@@ -16,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import write_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
-from support.builders import endpoint_slice, service
+from support.builders import endpoint, endpoint_slice, service
 from support.node import node
 from support.planning import ForkedModules
 from support.random_windows import NODE_PORT_NETWORKS, SERVICE_RANGES, Inventory
@@ -128,14 +129,24 @@ def test_a_renamed_service_has_one_entry_with_its_effects(host, tmp_path):
         "node1", "node port 30080: removed; clients fail"]
 
 
-def test_a_renamed_service_without_endpoints_keeps_its_frontends(host, tmp_path):
-    assert summary_of(host, tmp_path, proxy("10.244.1.5"), proxy(services=[service("www", **WEB["spec"])]))[1:] == [
-        "10.96.0.10:80, node port 30080: no endpoints are left; clients fail"]
+def test_a_renamed_service_without_endpoints_keeps_its_frontends_and_its_policy(host, tmp_path):
+    def modules(its_name, *endpoints):
+        balancer = service(its_name, lb=["2001:db8:b::1"], clusterIP="fd00:96::20", ports=WEB["spec"]["ports"])
+        slices = [endpoint_slice(*endpoints, service_name=its_name, address_type="IPv6")]
+        return {**proxy(families=["ipv6"], services=[balancer], endpoint_slices=slices),
+                **blocked(families=["ipv6"], cidrs=["fd00:96::/108"], dataplane="nftables")}
+
+    shown = " ".join(summary_of(host, tmp_path, modules("web", "fd00:244::5"), modules("www")))
+    assert "no endpoints are left" in shown and not re.search("removed|added|Local", shown)
 
 
-def test_a_blocked_range_that_may_come_first_is_no_traffic_policy(host, tmp_path):
-    old, new = ({**proxy(*endpoints), **blocked(dataplane="nftables")} for endpoints in (["10.244.1.5"], []))
-    assert "Local" not in " ".join(summary_of(host, tmp_path, old, new))
+def test_an_effect_that_depends_on_the_order_of_tables_says_so(host, tmp_path):
+    floating = {"floating_ip": {**USUAL, "mappings": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]}}
+    old, new = ({**proxy(endpoint("10.244.1.5", node="node1"), mode=mode), **floating}
+                for mode in ("nftables", "iptables"))
+    ForkedModules(host, old).results(check=False)
+    (entry,) = fleet_of(ForkedModules(host, new).plan(), tmp_path).entries
+    assert {"(depends on " in effect.text for effect in entry.effects if "the source changes" in effect.text} == {True}
 
 
 def test_a_cluster_ip_has_no_node_port(host, tmp_path):

@@ -224,7 +224,7 @@ def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
     rules, service_of = comparison.rules, comparison.service_of
     has_services = any(service_of(rule) for side in (rules.after, rules.before) for model in side.models.values()
                        for texts in model.expanded().values() for rule in texts)
-    for change in _by_frontend(comparison) if has_services else comparison.changes:
+    for change in _by_frontend(comparison, has_services):
         change = change._replace(before=_noticeable(change.before, rules), after=_noticeable(change.after, rules))
         if change.before == change.after or _stays_in_pod(change):
             continue
@@ -237,9 +237,9 @@ def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
             yield change, service
 
 
-def _by_frontend(comparison: _Comparison) -> Iterator[TrafficChange]:
+def _by_frontend(comparison: _Comparison, has_services: bool) -> Iterator[TrafficChange]:
     """Yield the changes. One for several ports of the node or of a Service's address is divided among them."""
-    frontends = union([comparison.rules.before.local, comparison.destinations.of_services])
+    frontends = union([comparison.rules.before.local, comparison.destinations.of_services]) if has_services else ()
     for change in comparison.changes:
         is_whole = comparison.service_of(change.rule) or subtract(change.who.packets.destination, frontends)
         yield from [change] if is_whole else by_port(change)

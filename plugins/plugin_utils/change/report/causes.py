@@ -77,9 +77,7 @@ class HostEdits:
         self._search: Mapping[str, Any] = next((module.causes for module in modules if module.causes), {})
         #: The result of ``service_edits``; None if the old objects are unknown.
         self.services: Mapping[str, Any] | None = self._search.get("services")
-        #: The present name of each edited Service, by its old and its present name.
-        self._service_names = {known: name for name, (_sign, fields) in (self.services or {}).items()
-                               for known in (name, *(old for field, old, _new in fields if field == NAME))}
+        self._service_names = _present_names(self.services or {})
         self._options = {(module.name, option["name"]): _option_edit(module.name, option)
                          for module in modules for option in module.option_changes}
         self._entries: dict[str, list[Edit]] = {}
@@ -223,6 +221,12 @@ class HostEdits:
         if all(module.name in known or module.has_same_objects for module in self.changing if module.plan_sha256):
             return _DRIFT
         return Edit(EntryKind.UNKNOWN, "unknown cause", detail="drift, or an edit whose old value is unknown")
+
+
+def _present_names(services: Mapping[str, Any]) -> dict[str, str]:
+    """Return the present name of each edited Service, by its old and its present name."""
+    return {known: name for name, (_sign, fields) in services.items()
+            for known in (name, *(old for field, old, _new in fields if field == NAME))}
 
 
 def _endpoint_addresses(change: Change) -> set[str]:

@@ -63,11 +63,10 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
     if any(row.change.is_loss for row in rows):
         # The details of the report have the harmless new sources.
         without = [*without, *OF_SOURCES]
+    rows = list(filter(_is_noticeable, rows))
     lost = {(row.host, target) for row in rows if row.change.is_loss for target in _targets(row.change, names_services)}
     by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
-        if row.is_of_option and _keeps_failing(row.change):
-            continue
         for text, names_clients in _phrases(row.change, without):
             has_clients = names_clients and row.change.source not in ("anywhere", "any")
             phrase = _Phrase(text, row.change.is_loss, _note(row), has_clients, bool(row.change.service))
@@ -157,10 +156,11 @@ def _is_health_check(change: Change) -> bool:
     return change.addresses in ((), (LOCALHOST,)) and {outcome.result for outcome in outcomes} == {"untranslated"}
 
 
-def _keeps_failing(change: Change) -> bool:
-    """Return whether a node port reaches no endpoint before or after a change, whatever rule it has."""
+def _is_noticeable(row: CausedChange) -> bool:
+    """Return False for an option's effect on a node port that reaches no endpoint before or after it."""
+    change = row.change
     is_node_port = bool(change.port) and change.addresses in ((), (LOCALHOST,)) and not _is_health_check(change)
-    return is_node_port and not change.is_loss and Effect.UNKNOWN not in change.effects and not any(
+    return not (row.is_of_option and is_node_port) or change.is_loss or Effect.UNKNOWN in change.effects or any(
         outcome.endpoint for outcome in (*change.before, *change.after))
 
 
@@ -223,10 +223,7 @@ def _phrase(effect: Effect, change: Change) -> str:
         return (f"pods that leave by {change.interfaces} are "
                 f"{'now' if effect == Effect.MASQUERADED else 'no longer'} masqueraded")
     if effect == Effect.REFUSED:
-        old_share, new_share = (sum(outcome.percent for outcome in side if outcome.result == Effect.REJECTED)
-                                for side in (change.before, change.after))
-        new, old = ("rejected", "dropped") if new_share > old_share else ("dropped", "rejected")
-        return f"connections are {new} instead of {old}"
+        return _refusal(change)
     if effect == Effect.AFFINITY:
         keeps = any(outcome.has_affinity for outcome in change.after)
         return f"clients {'now' if keeps else 'no longer'} keep their endpoint"
@@ -235,6 +232,13 @@ def _phrase(effect: Effect, change: Change) -> str:
         return "more connections are masqueraded" if old == new else f"the source changes from {old} to {new}"
     is_partial = effect in STOPS and any(outcome.endpoint for outcome in change.after)
     return f"some {_PHRASES[effect]}" if is_partial else _PHRASES[effect]
+
+
+def _refusal(change: Change) -> str:
+    old_share, new_share = (sum(outcome.percent for outcome in side if outcome.result == Effect.REJECTED)
+                            for side in (change.before, change.after))
+    new, old = ("rejected", "dropped") if new_share > old_share else ("dropped", "rejected")
+    return f"connections are {new} instead of {old}"
 
 
 def _source(outcomes: Sequence[Outcome]) -> str:
