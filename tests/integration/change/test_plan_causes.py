@@ -136,7 +136,9 @@ def test_a_renamed_service_without_endpoints_keeps_its_frontends_and_its_policy(
         return {**proxy(families=["ipv6"], services=[balancer], endpoint_slices=slices),
                 **blocked(families=["ipv6"], cidrs=["fd00:96::/108"], dataplane="nftables")}
 
-    shown = " ".join(summary_of(host, tmp_path, modules("web", "fd00:244::5"), modules("www")))
+    pools = {"calico_masq": {**USUAL, "families": ["ipv6"], "dataplane": "nftables",
+                             "pools": [{"cidr": "fd00:245::/48"}]}}
+    shown = " ".join(summary_of(host, tmp_path, modules("web", "fd00:244::5"), {**modules("www"), **pools}))
     assert "no endpoints are left" in shown and not re.search("removed|added|Local", shown)
 
 

@@ -221,7 +221,7 @@ def is_about(text, attempt, inventories):
             *(random_windows.ENDPOINTS[target][version_of(attempt.source)] for target in targets - {None})]
     for word in re.findall(r"[0-9a-f]*[.:][0-9a-f.:]+(?:/\d+)?", text):
         with suppress(ValueError):
-            network = ipaddress.ip_network(word.rstrip(".:"), strict=False)
+            network = ipaddress.ip_network(re.sub(r"(\.\d+):\d+$", r"\1", word.rstrip(".:")), strict=False)
             if any(ipaddress.ip_address(end) in network for end in ends):
                 return True
     return False
@@ -242,7 +242,10 @@ def wrong_losses(entries, broken, inventories):
         has_no_pods = " removed" in text and any(pool in text for pool in random_windows.NODE_NETWORK_POOLS)
         # No connection of the test goes to localhost, whose node ports a switch of the mode closes.
         is_of_mode = "close on localhost:" in text
-        if not has_no_pods and not is_of_mode and not any(is_about(text, attempt, inventories) for attempt in broken):
+        # A plan assumes that the pods of a node without rules reach the outside. This router has no route to them.
+        is_of_new_node = "first rules" in text and "; blocked range " in text
+        if not (has_no_pods or is_of_mode or is_of_new_node or any(is_about(text, attempt, inventories)
+                                                                   for attempt in broken)):
             yield f"nothing breaks of: {text}"
 
 
