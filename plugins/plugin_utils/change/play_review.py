@@ -19,7 +19,7 @@ from ansible.utils.display import Display
 
 from ..common.report.output import show_report
 from ..common.report.results import results_folder
-from ..common.selection.running_playbook import running_playbook
+from ..common.selection.running_playbook import run_statistics
 from .clearance import STOPPED, note_refusal
 from .decision import NodePlan
 from .gate import Gate
@@ -35,6 +35,8 @@ _OPEN, _PASSED = "nodenet-open-reviews", "nodenet-passed-reviews"
 _ERROR, _SHOWN = "error.txt", "shown.txt"
 #: Ansible's exit code if a task has failed.
 _FAILED = 2
+#: At the end of the run, the stack no longer has them.
+_STATISTICS = run_statistics()
 
 
 class ReviewedPlay(NamedTuple):
@@ -86,13 +88,13 @@ class PlayReview:
 
     def add_absent(self, hosts: Iterable[str]) -> None:
         """Add those of some hosts without a result that are down. Others have left out the role. Needs the lock."""
-        playbook = running_playbook()
+        statistics = run_statistics() or _STATISTICS
         for host in (host for host in hosts if not self.has(host)):
-            if playbook is None:
+            if statistics is None:
                 self.add_error(host, "it has not reached the role")
-            elif host in playbook.unreachable_hosts:
+            elif statistics.dark.get(host):
                 self.add_error(host, "it was unreachable before the role, see above")
-            elif host in playbook.failed_hosts:
+            elif statistics.failures.get(host):
                 self.add_error(host, "it has failed before the role, see above")
 
     def has(self, host: str) -> bool:

@@ -11,6 +11,7 @@ from contextlib import ExitStack
 import pytest
 import yaml
 from support.builders import endpoint_slice, service
+from support.fleet import Fleet
 from support.node import node
 from support.programs import running
 from support.site import Site
@@ -163,3 +164,68 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
     site.export(pod=6)
     run = site.review().ok()
     assert "Stop it first" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
+
+
+def shop(nodes, **changes):
+    """Return a cluster of twelve Services. ``changes``: fields of the spec, or the ``target`` port, by name."""
+    local, balancer = {"externalTrafficPolicy": "Local"}, {"type": "LoadBalancer"}
+    services = {
+        "default/kubernetes": ([443], {}), "kube-system/kube-dns": ([53], {}), "cache/valkey": ([6379], {}),
+        "db/postgres": ([(5432, 31432)], balancer), "logging/syslog": ([(514, 30514)], balancer),
+        "ingress/ingress-nginx": ([(80, 30080), (443, 30443)], {**balancer, **local, "healthCheckNodePort": 32000}),
+        "mail/smtp": ([25], {"externalIPs": ["198.51.100.25"]}), "storage/nas": ([2049], {}),
+        "monitoring/grafana": ([(80, 30300)], {"type": "NodePort"}),
+        **{f"shop/{name}": ([80], {}) for name in ("api", "cart", "web")}}
+    items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in nodes]
+    for number, (key, (ports, spec)) in enumerate(services.items(), 1):
+        namespace, name = key.split("/")
+        spec = {**spec, **changes.get(name, {}), "clusterIP": f"10.96.0.{number}",
+                "clusterIPs": [f"10.96.0.{number}", f"fd00:96::{number}"], "ipFamilies": ["IPv4", "IPv6"],
+                "ports": [{"name": f"p{index}", **dict(zip(("port", "nodePort"), port if isinstance(port, tuple)
+                                                           else [port], strict=False))}
+                          for index, port in enumerate(ports)]}
+        targets = [{"name": f"p{index}", "port": spec.pop("target", 8080) + index} for index in range(len(ports))]
+        ingress_ips = [{"ip": f"198.51.100.{number}"}] if spec.get("type") == "LoadBalancer" else []
+        objects = [{**service(name, **spec), "status": {"loadBalancer": {"ingress": ingress_ips}}}]
+        for family, prefix in (("IPv4", "10.244.{}.{}"), ("IPv6", "fd00:244:0:{}::{}")):
+            pods = [{"addresses": [prefix.format(host, number)], "nodeName": f"node{host}"}
+                    for host in ([1, 2] if name == "ingress-nginx" else [2])]
+            objects.append({**endpoint_slice(name=f"{name}-{family.lower()}", service_name=name), "ports": targets,
+                            "addressType": family, "endpoints": pods})
+        items += [{**item, "metadata": {**item["metadata"], "namespace": namespace}} for item in objects]
+    return {"apiVersion": "v1", "kind": "List", "items": items}
+
+
+@pytest.mark.slow
+def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
+    fleet = Fleet(tmp_path, {})
+
+    def add_nodes(*numbers):
+        for number in numbers:
+            host = fleet.nodes[f"node{number}"] = stack.enter_context(node())
+            host.add_interface("eth0", [f"192.0.2.1{number}/24", f"2001:db8:1::1{number}/64"])
+            host.add_interface("eth1", [f"172.20.0.1{number}/24"])
+
+    variables = {
+        "node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}", "node_prerequisites": False,
+        "persistence_units": "never", "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16", "fd00:244::/48"]},
+        "node_calico_nat": True, "calico_nat_host_ips": False,
+        "calico_nat_masq_pools": [{"cidr": cidr, "masquerade": True} for cidr in ("10.244.0.0/16", "fd00:244::/48")],
+        "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12", "198.51.100.0/25", "fd00:96::/108"]}
+    add_nodes(1, 2, 3)
+    fleet.set_variables(**variables)
+    fleet.write("cluster.json", shop(fleet.nodes))
+    fleet.role("node").ok()
+    add_nodes(4)
+    fleet.set_variables(**variables, kube_nat_allowed_external_ips=["198.51.100.0/28"],
+                        kube_nat_nodeport_addresses=["192.0.2.0/24"])
+    fleet.write("cluster.json", shop(fleet.nodes, grafana={"externalTrafficPolicy": "Local"}, api={"target": 9090}))
+    fleet.nodes["node2"].iptables("-t", "nat", "-I", "KUBE-SERVICES", "-d", "10.96.0.99", "-p", "tcp", "--dport", "80",
+                                  "-j", "DNAT", "--to-destination", "10.244.2.99:8080")
+    output = fleet.role("node", "--check", nodenet_dir="reports").ok().stdout
+    summary = output.partition("Summarise the changes]")[2].partition("\n\n")[2].partition("\nReport: ")[0]
+    print(summary)
+    assert [entry["title"] for entry in fleet.read("reports/review.json")["entries"]] == [
+        "kube_nat_allowed_external_ips", "kube_nat_nodeport_addresses", "Service monitoring/grafana", "drift",
+        "node node4", "Service shop/api"]
+    assert len(summary.splitlines()) <= 20 and "5 edits and 1 other entry, 4 with losses" in summary

@@ -242,10 +242,7 @@ def wrong_losses(entries, broken, inventories):
         has_no_pods = " removed" in text and any(pool in text for pool in random_windows.NODE_NETWORK_POOLS)
         # No connection of the test goes to localhost, whose node ports a switch of the mode closes.
         is_of_mode = "close on localhost:" in text
-        # A plan assumes that the pods of a node without rules reach the outside. This router has no route to them.
-        is_of_new_node = "first rules" in text and "; blocked range " in text
-        if not (has_no_pods or is_of_mode or is_of_new_node or any(is_about(text, attempt, inventories)
-                                                                   for attempt in broken)):
+        if not has_no_pods and not is_of_mode and not any(is_about(text, attempt, inventories) for attempt in broken):
             yield f"nothing breaks of: {text}"
 
 

@@ -128,7 +128,9 @@ class LossJudge:
         if not self._gets_first_rules or any(outcome.address for outcome in change.before):
             return False
         frontends = union([self._rules.before.local, self._destinations.of_services])
-        return not (self._around.own_pods or self._old.all) or not subtract(addresses, frontends)
+        if not (self._around.own_pods or self._old.all) or not subtract(addresses, frontends):
+            return True
+        return not intersect(addresses, self._inside) and not any(outcome.new_source for outcome in change.before)
 
     @cached_property
     def _gets_first_rules(self) -> bool:

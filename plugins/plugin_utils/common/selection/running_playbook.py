@@ -11,7 +11,7 @@ process of a task inherits that stack.
 from __future__ import annotations
 
 import traceback
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -32,26 +32,30 @@ class RunningPlaybook(NamedTuple):
     has_started: bool
     #: Ansible's own list of the loaded callback plugins.
     callbacks: list[Any]
-    #: The hosts on which a task has failed, and those that were not reached.
-    failed_hosts: Collection[str]
-    unreachable_hosts: Collection[str]
 
 
 def running_playbook() -> RunningPlaybook | None:
     """Return the playbook; None if none is running, or if Ansible keeps it in another way."""
     try:
-        names = next(frame.f_locals for frame, _line in traceback.walk_stack(None)
-                     if frame.f_code is PlaybookExecutor.run.__code__)
+        names = _executor_variables()
         manager = names["self"]._tqm
         return RunningPlaybook(names["pb"].get_plays(), names["play"], manager._start_at_done,
-                               manager._callback_plugins, _counted(manager._stats.failures),
-                               _counted(manager._stats.dark))
+                               manager._callback_plugins)
     except (StopIteration, KeyError, AttributeError):
         return None
 
 
-def _counted(statistics: Mapping[str, int]) -> set[str]:
-    return {host for host, count in statistics.items() if count}
+def run_statistics() -> Any:
+    """Return Ansible's counts for the recap, which it keeps up to date; None in the same cases."""
+    try:
+        return _executor_variables()["self"]._tqm._stats
+    except (StopIteration, KeyError, AttributeError):
+        return None
+
+
+def _executor_variables() -> Mapping[str, Any]:
+    return next(frame.f_locals for frame, _line in traceback.walk_stack(None)
+                if frame.f_code is PlaybookExecutor.run.__code__)
 
 
 def load_callbacks(playbook: RunningPlaybook) -> None:
