@@ -1,7 +1,7 @@
 ---
 minor_changes:
   - plan, node role - a node that gets its first rules, and a Node that has left the cluster, each have one entry in the
-    summary. The last line counts the entries, and the hosts that ``--limit`` has left out.
+    summary. The last lines count the entries, and the hosts that ``--limit`` has left out.
   - plan - beside a running kube-proxy whose rules are equal, the summary says so, and no longer advises to stop it.
   - plan, node role - the headline of the page says whether there are losses.
   - node role - a refusal is printed once, below the summary. The failed task of each host only refers to it.

@@ -53,7 +53,7 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     assert "--dport 80" not in planned.text
 
     plan = fleet.read(".nodenet/plan.json")
-    assert plan["plan_format"] == 6
+    assert plan["plan_format"] == 7
     assert plan["hosts"].keys() == set(HOSTS)
     assert plan["hosts"]["node1"] == plan["hosts"]["node2"]
     assert re.fullmatch("[0-9a-f]{64}", plan["hosts"]["node1"]["kube_nat_chains"])
@@ -85,7 +85,7 @@ def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) 
     try:
         planned = fleet.playbook("plan").failed("node2: no plan")
         assert re.search(r"^node2 +FAILED +unreachable: .*no network namespace", planned.stdout, re.M)
-        assert re.search(r"^ +\+ Service default/web0: .* node\[1,3\]$", planned.stdout, re.M)
+        assert re.search(r"^ +\+ nodes node\[1,3\]: first rules for 1 Service$", planned.stdout, re.M)
         plan = fleet.read(".nodenet/plan.json")
         assert (plan["hosts"].keys(), plan["failed"].keys()) == ({"node1", "node3"}, {"node2"})
     finally:

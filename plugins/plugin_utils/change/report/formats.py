@@ -63,7 +63,7 @@ def format_entries(fleet: Fleet, with_table: bool = False) -> list[tuple[str, bo
 
 def format_counts(fleet: Fleet, preview: PreviewReport | None = None) -> list[str]:
     """Return the lines that end the summary in the terminal."""
-    return list(filter(None, [count_of(fleet.entries), format_hosts(fleet, preview)]))
+    return list(filter(None, [count_of(fleet.entries), *_about_hosts(fleet, preview)]))
 
 
 def format_preview(preview: PreviewReport | None) -> list[str]:
@@ -106,10 +106,13 @@ def format_summary(fleet: Fleet, preview: PreviewReport | None = None, equal: Co
 
 def format_hosts(fleet: Fleet, preview: PreviewReport | None = None) -> str:
     """Return the same for people, with the number of hosts that were left out."""
-    text = format_summary(fleet, preview, fleet.equal_rules)
+    return ". ".join(_about_hosts(fleet, preview))
+
+
+def _about_hosts(fleet: Fleet, preview: PreviewReport | None) -> Iterator[str]:
+    yield format_summary(fleet, preview, fleet.equal_rules)
     if fleet.beyond_limit:
-        text += f". Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
-    return text
+        yield f"Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
 
 
 def format_headline(fleet: Fleet, preview: PreviewReport | None = None) -> str:
