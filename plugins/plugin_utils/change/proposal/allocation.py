@@ -21,6 +21,7 @@ IpNetwork = IPv4Network | IPv6Network
 _NODE_PORTS = range(30000, 32768)
 #: For placeholders of a family about whose range nothing is known. These ranges are reserved for documentation.
 EXAMPLE_RANGES = {"IPv4": ip_network("198.51.100.0/24"), "IPv6": ip_network("2001:db8:ffff::/112")}
+IS_ALLOCATED = "is already allocated to"
 _KUBERNETES = ObjectKey("Service", "default", "kubernetes")
 
 
@@ -92,7 +93,7 @@ class Allocator:
         if owner == key:
             return
         if owner:
-            raise RejectedField(field, f"{value} is already allocated to {owner.title}")
+            raise RejectedField(field, f"{value} {IS_ALLOCATED} {owner.title}")
         if isinstance(value, int) and value not in _NODE_PORTS and not self._has_other_port_range:
             raise RejectedField(field, f"{value} is not in the default range of node ports, {_NODE_PORTS[0]} to "
                                        f"{_NODE_PORTS[-1]}, and no Service shows that the cluster has another range")

@@ -3,8 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Brings the objects of a cluster up to the base. An export in a repository is out of date after the first merge.
 
-Nothing records which objects an earlier base had. So an object that was deleted since the export stays, unless the
-base shows what has replaced it.
+Nothing records which objects an earlier base had, so each Service that the base lacks stays.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.kinds import kinds_read
-from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
+from ....module_utils.cluster.lenient import mapping_in, mappings_among
 from ...common.cluster.known_pods import KnownPods
 from .allocation import Allocator
 from .apply import claimed_values, intended_object
@@ -41,8 +40,6 @@ class EarlierState(NamedTuple):
     items: list[Any]
     #: The objects of the base that the cluster's objects lack, or have in another state.
     applied: Sequence[ObjectKey] = ()
-    #: The Services that count as deleted, because the base seems to have dropped or renamed them.
-    replaced: Sequence[ObjectKey] = ()
     #: The Services of the base that are missing, and whose Pods are unknown.
     missing: Collection[ObjectKey] = ()
     #: What each new address or node port stands for.
@@ -64,13 +61,11 @@ class _Update:
         self._items, self._base, self._store, self._is_current = items, base, ObjectStore(items), is_current
         self._kinds_read, self._known_pods = kinds_read(items), KnownPods(items)
         self._controllers = Controllers(self._store, self._known_pods, [], [])
-        self._keys = {manifest.key for manifest in manifests.base}
         reserved = [value for manifest in (*manifests.base, *manifests.applied) if manifest.key.kind == "Service"
                     for value in claimed_values(manifest.body)]
         self._allocator = Allocator.of(self._store, items, reserved)
         self._edits: list[Edit] = []
         self._missing: set[ObjectKey] = set()
-        self._replaced: list[ObjectKey] = []
         #: Whether something has shown that the objects are older than the base.
         self._is_old = False
 
@@ -80,8 +75,8 @@ class _Update:
         rejected = [manifest for manifest in evaluated if not self._apply(manifest)]
         # A node port can move from one Service to another.
         for manifest in rejected:
-            self._remove_holders(manifest)
-            self._apply(manifest)
+            if not self._apply(manifest) and manifest.key.kind == "Service":
+                self._apply(self._without_taken_values(manifest))
         self._edits += self._endpoints_edits()
         pods = EarlierPods(self._store, self._known_pods, self._base)
         if not self._edits and not pods.differ:
@@ -90,7 +85,6 @@ class _Update:
         for manifest in evaluated:
             if manifest.key.kind == "Service" and manifest.key not in self._store.replaced:
                 self._apply(manifest)
-        self._remove_replaced(pods)
         return self._with_controllers(pods)
 
     def _with_controllers(self, pods: EarlierPods) -> EarlierState:
@@ -102,7 +96,7 @@ class _Update:
         self._controllers.run([*self._edits, *leftovers, *workloads],
                               [manifest for manifest in self._base if is_endpoints(manifest.body)],
                               {edit.key: edit.file for edit in self._edits if edit.is_evaluated}, set())
-        return EarlierState(self._store.with_replacements(self._store.replaced), applied, self._replaced, self._missing,
+        return EarlierState(self._store.with_replacements(self._store.replaced), applied, self._missing,
                             {**self._allocator.placeholders, **self._controllers.new_pods.placeholders})
 
     def _apply(self, manifest: Manifest) -> bool:
@@ -176,33 +170,15 @@ class _Update:
                     if copies and _targets(copies) != _targets(list(slices.get(key, {}).values())):
                         yield Edit(manifest.key, "v1", manifest.file, None, manifest.body)
 
-    def _remove_holders(self, manifest: Manifest) -> None:
-        """Remove the Services outside the base that have an address or a node port of this manifest."""
-        for value in claimed_values(manifest.body) if manifest.key.kind == "Service" else ():
-            if (holder := self._allocator.owner(value)) and holder not in self._keys:
-                self._remove(holder)
-
-    def _remove_replaced(self, pods: EarlierPods) -> None:
-        """Remove the Services of the base's workloads that the base no longer has. Operators own theirs.
-
-        Such a Service has the name of an object of the base, or its workload has got a new Service.
-        """
-        names = {(key.namespace, key.name) for key in self._keys}
-        served = {workload for edit in self._edits if edit.key.kind == "Service" and edit.old is None
-                  for workload in pods.workloads_of(edit.key, edit.new)}
-        for key, service in self._store.current("Service").items():
-            if key in self._keys or value_at(service, "metadata", "ownerReferences"):
-                continue
-            workloads = pods.workloads_of(key, service)
-            if workloads and ((key.namespace, key.name) in names or served.intersection(workloads)):
-                self._remove(key)
-
-    def _remove(self, key: ObjectKey) -> None:
-        if service := self._store.get(key):
-            self._allocator.release(service, None)
-            self._controllers.slices.remove_slices(key, service)
-            self._store.replaced[key] = None
-            self._replaced.append(key)
+    def _without_taken_values(self, manifest: Manifest) -> Manifest:
+        """Return a Service without the addresses and node ports that another one has. Either of them can be live."""
+        taken = {value for value in claimed_values(manifest.body)
+                 if self._allocator.owner(value) not in (None, manifest.key)}
+        spec = {name: value for name, value in spec_of(manifest.body).items()
+                if name == "ports" or taken.isdisjoint(claimed_values({"spec": {name: value}}))}
+        spec["ports"] = [{name: value for name, value in port.items() if name != "nodePort" or value not in taken}
+                         for port in mappings_among(spec.get("ports"))]
+        return manifest._replace(body={**manifest.body, "spec": spec})
 
 
 def _differs(old: ApiObject, new: ApiObject) -> bool:

@@ -89,20 +89,16 @@ class EarlierPods:
                     pods.update(self._others(key.namespace, _selector(state)))
         return pods
 
-    def workloads_of(self, key: ObjectKey, service: ApiObject | None) -> list[ObjectKey]:
-        """Return the workloads whose template a Service selects, or some of the Pods that they select."""
-        selector = _selector(service)
-        labels = [labels_of(pod) for pod in self._index.matching(key.namespace, selector)]
-        return [manifest.key for manifest, workload, _pods in self._running.get(key.namespace, ())
-                if (selector and selector.items() <= workload.labels.items())
-                or any(workload.selector.items() <= of_pod.items() for of_pod in labels)]
-
     def _all(self) -> Iterator[_Running]:
         return (running for of_namespace in self._running.values() for running in of_namespace)
 
     def _selected(self, key: ObjectKey, service: ApiObject | None) -> Iterator[_Running]:
-        workloads = self.workloads_of(key, service)
-        return (running for running in self._running.get(key.namespace, ()) if running.manifest.key in workloads)
+        """Return the workloads whose template a Service selects, or some of the Pods that they select."""
+        selector = _selector(service)
+        labels = [labels_of(pod) for pod in self._index.matching(key.namespace, selector)]
+        return (running for running in self._running.get(key.namespace, ())
+                if (selector and selector.items() <= running.workload.labels.items())
+                or any(running.workload.selector.items() <= of_pod.items() for of_pod in labels))
 
     def _others(self, namespace: str, selector: dict[str, Any]) -> Pods:
         pods = {ObjectKey("Pod", namespace, pod["metadata"]["name"]): pod

@@ -10,13 +10,13 @@ from contextlib import suppress
 from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
-from ....module_utils.cluster.lenient import mapping_in, mappings_among
+from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names
+from .allocation import IS_ALLOCATED
 from .apply import claimed_values
 from .earlier import EarlierState, earlier_state
 from .manifests import Manifests, read_manifests
-from .objects import ObjectKey, spec_of
-from .pod_index import PodIndex
+from .objects import ObjectKey
 from .proposer import ChangeAction, Proposal, ProposedChange, apply_manifests
 from .remarks import Remark, RemarkLevel
 from .slice_controller import EXPORT_PODS
@@ -29,6 +29,7 @@ __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose",
 
 _RENEW = "To renew the export, run: kubectl get nodes,services,endpointslices,pods -A -o yaml --show-managed-fields"
 _DRIFT = "the cluster differs from the base"
+_Losses = Mapping[ObjectKey, frozenset[str]]
 
 
 def propose(items: list[Any], manifests: Manifests, tools: Sequence[Tool] = tuple(Tool),
@@ -36,23 +37,56 @@ def propose(items: list[Any], manifests: Manifests, tools: Sequence[Tool] = tupl
     """Return the objects of a cluster without and with the manifests. See :func:`apply_manifests`.
 
     ``is_current``: the objects come from the API. If they differ from the base, that is drift, and the worse result
-    counts. Otherwise they are an export that is out of date, and the base counts.
+    counts. Otherwise they are an export that can be out of date.
     """
     earlier = earlier_state(items, manifests, is_current)
-    if not earlier.applied:
-        proposal = apply_manifests(items, manifests, tools)
-    elif is_current:
-        proposal = _with_drift(apply_manifests(items, manifests, tools), earlier, manifests, tools)
-    else:
-        proposal = _from_base(earlier, manifests, tools)
-        proposal.notes[:0] = [f"The export lacks {_count(earlier)} of the base, or has an older state, so the base "
-                              f"was applied first: {_titles(earlier.applied)}. {_RENEW}", *_replaced_note(earlier)]
-        proposal.remarks.extend(_of_replaced(earlier, items, proposal))
+    proposal = apply_manifests(items, manifests, tools) if is_current else _of_export(items, earlier, manifests, tools)
+    if is_current and earlier.applied:
+        proposal = _with_drift(proposal, earlier, manifests, tools)
     if manifests.assumes_namespace:
         proposal.remarks.extend(namespace_remarks(manifests, ObjectStore(items)))
-    if not is_current:
-        proposal.remarks.extend(_of_missing(earlier, manifests))
     return proposal
+
+
+def _of_export(items: list[Any], earlier: EarlierState, manifests: Manifests, tools: Sequence[Tool]) -> Proposal:
+    """Return the proposal for an export with the base applied. What its age can cause says how to renew it."""
+    try:
+        proposal = _from_base(earlier, manifests, tools)
+    except ClusterFileError as error:
+        if earlier.applied or IS_ALLOCATED in str(error):
+            raise ClusterFileError(f"{error}. {_RENEW}") from None
+        raise
+    proposal.remarks.extend(_of_missing(earlier, manifests))
+    outside = _services(proposal) - {manifest.key for manifest in manifests.base} if manifests.has_base else set()
+    if lost := list(_losses(proposal, outside)):
+        proposal.notes.insert(0, f"The base lacks {_titles(lost)}. A Service that was deleted since the export causes "
+                                 f"a false alarm. {_RENEW}")
+    if earlier.applied:
+        proposal.notes.insert(0, f"The export lacks {_count(earlier)} of the base, or has an older state, so the base "
+                                 f"was applied first: {_titles(earlier.applied)}. {_RENEW}")
+        proposal.remarks.extend(_hidden_by_base(items, proposal, manifests, tools))
+    return proposal
+
+
+def _hidden_by_base(items: list[Any], shown: Proposal, manifests: Manifests, tools: Sequence[Tool]) -> list[Remark]:
+    """Return what the head does to the Services that have endpoints in the export, and lose them by the base.
+
+    The export can be recent, as when somebody has scaled a workload up. These Services then still have clients.
+    """
+    exported, of_base = Traffic(items), Traffic(shown.before)
+    emptied = {key for key in exported.store.original("Service")
+               if not all(of_base.frontends(key).values()) and exported.lost_in(of_base, key)}
+    if not emptied:
+        return []
+    try:
+        other = apply_manifests(items, manifests, tools)
+    except ClusterFileError as error:
+        return [Remark(RemarkLevel.UNKNOWN, _DRIFT, f"the head does not fit the export: {error}", key, change.file,
+                       (key.full_name,), lacks_input=True)
+                for key in sorted(emptied) for change in shown.changes if change.namespace == key.namespace]
+    remarks = _of_other_result("if the export is recent", other, shown, _losses(other, emptied & _services(other)))
+    return [remark for remark in dict.fromkeys([*remarks, *other.remarks])
+            if remark not in shown.remarks and any(key.full_name in remark.services for key in emptied)]
 
 
 def _from_base(earlier: EarlierState, manifests: Manifests, tools: Sequence[Tool]) -> Proposal:
@@ -75,7 +109,7 @@ def _with_drift(of_cluster: Proposal, earlier: EarlierState, manifests: Manifest
     # If the head fits only the cluster, the base is not restored before it.
     with suppress(ClusterFileError):
         results["if the base is restored first"] = _from_base(earlier, manifests, tools)
-    losses = {case: _losses(proposal) for case, proposal in results.items()}
+    losses = {case: _losses(proposal, _services(proposal)) for case, proposal in results.items()}
     worse = max(results, key=lambda case: (sum(map(len, losses[case].values())), len(_changed(results[case]))))
     shown = results.pop(worse)
     shown.notes.insert(0, f"The cluster differs from the base in {_count(earlier)}: {_titles(earlier.applied)}. The "
@@ -86,8 +120,7 @@ def _with_drift(of_cluster: Proposal, earlier: EarlierState, manifests: Manifest
     return shown
 
 
-def _of_other_result(case: str, other: Proposal, shown: Proposal,
-                     losses: Mapping[ObjectKey, frozenset[str]]) -> Iterator[Remark]:
+def _of_other_result(case: str, other: Proposal, shown: Proposal, losses: _Losses) -> Iterator[Remark]:
     files = {name: change.file for change in other.changes for name in change.services}
     for key, lost in losses.items():
         if lost:
@@ -105,9 +138,12 @@ def _services(proposal: Proposal) -> set[ObjectKey]:
     return {ObjectKey("Service", *name.split("/", 1)) for change in proposal.changes for name in change.services}
 
 
-def _losses(proposal: Proposal) -> dict[ObjectKey, frozenset[str]]:
+def _losses(proposal: Proposal, services: set[ObjectKey]) -> _Losses:
+    """Return the lost frontends of those Services that have any."""
+    if not services:
+        return {}
     before, after = Traffic(proposal.before), Traffic(proposal.after)
-    return {key: before.lost_in(after, key) for key in sorted(_services(proposal))}
+    return {key: lost for key in sorted(services) if (lost := before.lost_in(after, key))}
 
 
 def _changed(proposal: Proposal) -> dict[ObjectKey, ProposedChange]:
@@ -120,25 +156,6 @@ def _of_missing(earlier: EarlierState, manifests: Manifests) -> Iterator[Remark]
             remark = manifest.remark(RemarkLevel.UNKNOWN, "deleted, but only the base has it",
                                      f"the endpoints of {manifest.key.title} are unknown. {EXPORT_PODS}")
             yield remark._replace(lacks_input=True)
-
-
-def _of_replaced(earlier: EarlierState, items: list[Any], proposal: Proposal) -> Iterator[Remark]:
-    """Yield the Services that count as deleted, and that would lose their pods if they still existed."""
-    if not earlier.replaced or not proposal.changes:
-        return
-    store = ObjectStore(items)
-    before, after = (PodIndex(ObjectStore(side).original("Pod")) for side in (proposal.before, proposal.after))
-    for key in earlier.replaced:
-        selector = mapping_in(spec_of(store.get(key)), "selector")
-        if before.matching(key.namespace, selector) and not after.matching(key.namespace, selector):
-            yield Remark(RemarkLevel.UNKNOWN, "is in the export, but not in the base",
-                         f"if {key.title} still exists, it loses its endpoints. Renew the export to find out", key,
-                         proposal.changes[0].file)
-
-
-def _replaced_note(earlier: EarlierState) -> Iterator[str]:
-    if earlier.replaced:
-        yield f"These count as deleted, because the base seems to have dropped them: {_titles(earlier.replaced)}"
 
 
 def _count(earlier: EarlierState) -> str:

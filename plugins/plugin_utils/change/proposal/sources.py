@@ -45,8 +45,6 @@ def namespace_remarks(manifests: Manifests, store: ObjectStore) -> Iterator[Rema
 
     An unchanged Service counts, too, because it can be the only hint at the namespace of a changed workload.
     """
-    if not manifests.assumes_namespace:
-        return
     services = store.original("Service")
     by_name: dict[str, list[str]] = {}
     for key in services:

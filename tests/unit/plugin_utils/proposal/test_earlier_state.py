@@ -6,15 +6,17 @@
 from __future__ import annotations
 
 import copy
+import json
 import os
 import random
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
 from support.previews import previewed
 from support.proposals import compared, manifest, named
-from support.running_workloads import endpoints, export, service, workload
+from support.running_workloads import LABELS, endpoints, export, service, workload
 
 SHOP = [service(), workload()]
 CART_LABELS = {"app": "cart", "tier": "back"}
@@ -23,9 +25,11 @@ CALICO = "crd.projectcalico.org/v1"
 
 
 def lost(folder, items, base, head):
-    """Return the subjects of the red entries of a whole preview."""
+    """Return the subjects of the red entries of a whole preview, and of what is refused for lack of input."""
     report = previewed(folder, items, head, base, modules=("kube_nat_chains",))
     red = {subject for entry in report["entries"] if entry["loss"] for subject in entry["subjects"]}
+    red |= {harm["subject"] for harm in report["verdict"]["harms"] if harm["ruling"] == "refused"
+            and harm["kind"] == "unknown" and "differs from the base" in harm["text"]}
     assert report["verdict"]["refused"] == bool(red), report["verdict"]
     return red
 
@@ -68,23 +72,58 @@ def test_a_label_of_an_operator_stays_on_old_pods(tmp_path):
     assert lost(tmp_path, items, base, base[1:]) == {"default/primary"}
 
 
-def test_a_node_port_is_taken_from_a_service_that_has_gone(tmp_path):
-    def with_node_port(item):
-        return {**item, "spec": {**item["spec"], "type": "NodePort",
-                                 "ports": [{**item["spec"]["ports"][0], "nodePort": 30080}]}}
-
-    items = [with_node_port(item) if item["kind"] == "Service" else item for item in export(*SHOP)]
-    proposal = compared(tmp_path, items, [with_node_port(CART[0]), CART[1]], CART)
-    assert named(proposal.before, "cart")["spec"]["ports"][0]["nodePort"] == 30080
-    assert proposal.notes[1].endswith("have dropped them: Service default/shop")
+def with_spec(item, **spec):
+    return {**item, "spec": {**item["spec"], **spec}}
 
 
-def test_a_service_that_only_the_old_export_has(tmp_path):
-    base = [SHOP[1], *CART]
-    assert lost(tmp_path, export(service("admin"), SHOP[1]), base, CART) == {"default/admin"}
-    assert lost(tmp_path, export(*SHOP), base, CART) == set()
-    (remark,) = compared(tmp_path, export(*SHOP), base, CART).remarks
-    assert (remark.level, remark.subjects) == ("unknown", ("default/shop",))
+NODE_PORT = {"type": "NodePort", "ports": [{**SHOP[0]["spec"]["ports"][0], "nodePort": 30080}]}
+ADDRESS = {"clusterIP": named(export(*SHOP))["spec"]["clusterIP"]}
+
+
+@pytest.mark.parametrize("claim", [NODE_PORT, ADDRESS], ids=["node port", "cluster IP"])
+def test_two_services_with_one_address_can_both_be_lost(tmp_path, claim):
+    items = [with_spec(item, **claim) if item["kind"] == "Service" else item for item in export(*SHOP)]
+    cart = with_spec(CART[0], **claim)
+    assert lost(tmp_path, items, [SHOP[1], cart, CART[1]], [cart]) == {"default/shop", "default/cart"}
+    for base in ([cart, CART[1]], [SHOP[1]]):
+        with pytest.raises(ClusterFileError, match="Service default/cart: spec.*To renew the export"):
+            compared(tmp_path, items, base, [with_spec(cart, sessionAffinity="ClientIP")])
+
+
+@pytest.mark.parametrize("name", ["shop", "admin"])
+@pytest.mark.parametrize("others", [[], CART, [service("newer")]], ids=["recent", "old", "newer Service"])
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_a_service_that_the_base_lacks_stays(tmp_path, name, others, replicas):
+    items, base = export(service(name), workload()), [workload(replicas=replicas), *others]
+    head = [workload(replicas=replicas, ports={"web": 8080}), *others]
+    assert f"default/{name}" in lost(tmp_path, items, base, head)
+    notes = compared(tmp_path, items, base, head).notes
+    assert any(note.startswith(f"The base lacks Service default/{name}") and "To renew" in note for note in notes)
+
+
+@pytest.mark.parametrize(("running", "base"), [
+    (SHOP, [SHOP[0], workload(replicas=0)]),
+    ([SHOP[0], workload(name="green", labels={"slot": "green", **LABELS})],
+     [SHOP[0], workload(labels={"slot": "blue", **LABELS}, replicas=0), *CART]),
+    (SHOP, [service(selector={"app": "shpo"}), SHOP[1]])], ids=["scaled up", "other repository", "other selector"])
+def test_endpoints_that_only_the_export_has_can_be_lost(tmp_path, running, base):
+    items = export(*running, workload(name="dns", labels={"app": "dns"}))
+    head = [with_spec(base[0], ports=[{"name": "web", "port": 81, "targetPort": "http"}]), *base[1:]]
+    assert lost(tmp_path, items, base, head) == {"default/shop"}
+    assert "To renew the export" in compared(tmp_path, items, base, head).notes[0]
+    assert lost(tmp_path, items, base, [*base, service("other")]) == set()
+
+
+def test_a_head_that_does_not_fit_the_export_is_unknown_for_its_endpoints(tmp_path):
+    base, head = ([service(ports=[{"name": "web", "port": port, "targetPort": "http"}]), workload(replicas=0)]
+                  for port in (81, 82))
+    remarks = compared(tmp_path, export(*SHOP), base, head).remarks
+    assert [remark.subjects for remark in remarks if remark.lacks_input] == [("default/shop",)]
+
+
+def test_a_port_that_the_base_has_moved_is_no_loss(tmp_path):
+    moved = service(ports=[{"name": "web", "port": 81, "targetPort": "http"}])
+    assert lost(tmp_path, export(*SHOP), [moved, SHOP[1]], [with_spec(moved, sessionAffinity="None"), SHOP[1]]) == set()
 
 
 def test_endpoints_and_pools_follow_the_base(tmp_path):
@@ -190,10 +229,14 @@ def test_an_export_from_before_30_commits_shows_the_losses_of_a_new_one(tmp_path
     # Another repository has these.
     others = [service("dns", {"app": "dns"}), workload(name="dns", labels={"app": "dns", "tier": "front"})]
     oldest = export(*first, *others) if is_recorded else without_records(export(*first, *others))
-    base, history, losses = first, [], 0
+    base, history, losses, false_alarms = first, [], 0, 0
     for head, edits in later:
         history.append(edits)
         expected = lost(tmp_path, export(*base, *others), base, head)
-        assert lost(tmp_path, oldest, base, head) == expected, history
+        of_oldest = lost(tmp_path, oldest, base, head)
+        assert of_oldest >= expected, history
+        if of_oldest != expected:
+            assert "To renew the export" in json.loads((tmp_path / "plan.json").read_text())["preview"]["notes"][0]
+            false_alarms += not expected
         base, losses = head, losses + bool(expected)
-    assert 4 <= losses <= 26
+    assert 4 <= losses <= 26 and false_alarms <= 10
