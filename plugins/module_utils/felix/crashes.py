@@ -13,7 +13,7 @@ from ..netfilter.model import IPV4
 from ..netfilter.rules.addresses import parse_address
 from .detect.sources import Configuration
 from .ip_pools import Pool, read_pools
-from .versions import NEWEST, calico_version, supported_version
+from .versions import NEWEST, accepts_nested_pools, calico_version, supported_version
 
 
 class CrashInput(NamedTuple):
@@ -26,8 +26,16 @@ class CrashInput(NamedTuple):
     names: tuple[str, ...] = ()
 
 
+def can_crash_on_nested_pools(configuration: Configuration) -> bool:
+    """Return False if the version of Calico is known, and has the fix for nested pools."""
+    version = supported_version(configuration.read("calicoversion").value)
+    return version is None or not accepts_nested_pools(version)
+
+
 def nested_pools(objects: Sequence[Any], configuration: Configuration) -> list[CrashInput]:
-    """Return the pools that lie inside another one. Raises ``ObjectError``."""
+    """Return the pools that lie inside another one, if Felix can crash on them. Raises ``ObjectError``."""
+    if not can_crash_on_nested_pools(configuration):
+        return []
     pools = _pools(objects, configuration)
     version = calico_version(supported_version(configuration.read("calicoversion").value) or NEWEST)
     # Only members of the same set conflict.

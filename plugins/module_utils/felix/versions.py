@@ -128,6 +128,11 @@ def panics_on_unreadable_sets(text: str) -> bool:
     return not _has(_release(text), ((30, 6), (31, 3)))
 
 
+def accepts_nested_pools(text: str) -> bool:
+    """Return whether Felix of a version can write a pool inside another one to nftables. Raises ``ValueError``."""
+    return _has(_release(text), ((32, 3), (33, 0)))
+
+
 def _release(text: str) -> tuple[int, int]:
     """Return the minor version and the patch."""
     # YAML reads 3.30 as the number 3.3.

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 from ...cluster.input import node_name_of
 from ...cluster.kinds import kinds_read
-from ...felix.crashes import nested_pools, wildcard_filters
+from ...felix.crashes import can_crash_on_nested_pools, nested_pools, wildcard_filters
 from ...felix.detect.sources import Configuration, configuration_of
 from ...finding import WARNING, Code, Finding
 from ...kube_proxy.options import IPTABLES, IPVS
@@ -21,8 +21,9 @@ from .switch import Switch, SwitchCheck
 
 NESTED_POOLS = Code(
     "calico_nested_pools", WARNING, "an IP pool lies inside another one. Felix 3.32.1 crashes on that in its nftables "
-    "dataplane", "Delete one of the two pools. Disabling it is not enough. If the inner one only keeps addresses from "
-    "being assigned, use an IPReservation instead")
+    "dataplane. Calico 3.32.3, 3.33.0 and later versions do not",
+    "Upgrade Calico, or delete one of the two pools. Disabling it is not enough. If the inner one only keeps "
+    "addresses from being assigned, use an IPReservation instead")
 INTERFACE_FILTER = Code(
     "calico_interface_filter", WARNING, "`iptablesNATOutgoingInterfaceFilter` ends in `+`, as in `eth+`. Felix 3.32.1 "
     "crashes on that in its nftables dataplane",
@@ -37,7 +38,7 @@ def _configuration(switch: Switch) -> Configuration:
 
 
 def _nested_pools(switch: Switch) -> Iterator[Finding]:
-    if not switch.node.programs(FELIX_PROGRAMS):
+    if not switch.node.programs(FELIX_PROGRAMS) or not can_crash_on_nested_pools(_configuration(switch)):
         return
     if "IPPool" not in kinds_read(switch.objects):
         switch.warnings.append("the cluster file has no IPPools, so it was not checked whether one lies inside "

@@ -65,6 +65,16 @@ def test_the_findings_name_the_pools_and_the_source_of_the_filter():
     assert "bond+ (environment of Felix" in interface.evidence
 
 
+@pytest.mark.parametrize(("version", "crashes"), [
+    ("v3.31.7", True), ("v3.32.2", True), ("master", True), ("v3.32.3", False), ("v3.32.10", False),
+    ("v3.33.0", False), ("v3.33.1-2-gabcdef", False), ("v3.40.0", False)])
+def test_nested_pools_count_only_before_the_fix(version, crashes):
+    information = calico("ClusterInformation", "default", calicoVersion=version)
+    findings, _warnings = check([OUTER, pool("inner", "10.0.0.0/24"), FILTER, information])
+    assert [finding.code for finding in findings] == ["calico_nested_pools"] * crashes + ["calico_interface_filter"]
+    assert bool(check([information])[1]) == crashes
+
+
 def test_a_node_without_felix_cannot_crash():
     assert check([OUTER, pool("inner", "10.0.0.0/24"), FILTER], programs=()) == ([], [])
 
