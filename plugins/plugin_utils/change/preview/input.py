@@ -29,6 +29,7 @@ from ...common.templating import as_text
 from ...common.vault import use_vault_passwords
 from ..proposal.calico_changes import CalicoChanges
 from ..proposal.proposal import Manifests, Proposal, propose, read_manifests
+from .networks import networks_by_object
 from .scope import SERVICE_KINDS, ObjectDifference, difference, narrowed
 from .stored import FACTS_FILE, NODES_FILE, OBJECT_FILES, PreviewFacts
 from .variables import ManifestSources, manifest_sources, preview_variable, saves_path
@@ -95,7 +96,8 @@ class PreviewInput:
                  *_new_overlaps(before, after, options)]
         facts = PreviewFacts(_manifests_of(proposal), proposal.placeholders, proposal.not_evaluated, notes,
                              sorted(objects.changed_kinds), has_calico(items), pod_names([*before, *after]),
-                             proposal.remarks, CalicoChanges(proposal.before, proposal.after).empty_pools())
+                             proposal.remarks, CalicoChanges(proposal.before, proposal.after).empty_pools(),
+                             networks_by_object(proposal))
         # Both sides have the markers, because a kind can be empty on one of them.
         parts = objects._replace(same=[*objects.same, *markers({*read, *kinds_read(items)})])
         files = {**dict(zip(OBJECT_FILES, parts)),

@@ -38,6 +38,8 @@ class PreviewFacts(NamedTuple):
     remarks: Sequence[Remark]
     #: The networks of the deleted pools that have no pods.
     empty_pools: Sequence[str]
+    #: The pools, ranges and floating IPs that each changed object has or had, by its title.
+    networks: Mapping[str, Sequence[str]]
 
     @property
     def changing(self) -> list[dict[str, Any]]:

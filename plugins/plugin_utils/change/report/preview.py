@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,6 +14,7 @@ from ...common.report.groups import read_results
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, Case
 from ...common.report.values import first_of
+from ..preview.networks import networks_in
 from ..preview.stored import REMARKS, key_in, read_facts
 from ..proposal.remarks import Remark, Remarks, read_remark
 from ..verdict import Harm, Risk
@@ -27,6 +28,10 @@ _NOTHING_EVALUATED = "nothing was evaluated"
 _NO_KINDS = "the manifests have only kinds whose effect on the rules is not computed"
 #: Reports list this many notes. plan.json has all.
 _MAX_NOTES = 10
+#: The kinds of the objects that can cause an entry.
+_CAUSES = {EntryKind.POOL: ("IPPool",), EntryKind.RANGE: ("BGPConfiguration", "FelixConfiguration"),
+           EntryKind.FLOATING_IP: ("Pod", "WorkloadEndpoint", "FelixConfiguration"), EntryKind.NODE: ("Node",),
+           EntryKind.OPTION: ("ConfigMap", "FelixConfiguration", "Node")}
 
 
 class Refusal(NamedTuple):
@@ -49,9 +54,8 @@ class PreviewReport:
             fleet.entries.insert(0, note)
         self._hosts: dict[Refusal, list[str]] = {}
         for entry in refused_entries(fleet.verdict, fleet.entries):
-            services = entry.services or ([] if entry.files else [""])
-            files = [*entry.files, *(file for service in services for file in self._files(service))]
-            self._hosts[Refusal(entry.text, tuple(dict.fromkeys(files)), names_hosts=True)] = list(entry.hosts)
+            files = self._files(entry.services or entry.names or entry.subjects, entry.files, entry.kind)
+            self._hosts[Refusal(entry.text, files, names_hosts=True)] = list(entry.hosts)
         for harm in fleet.verdict.refused:
             if harm.risk != Risk.LOSS:
                 self._hosts[self._refusal(harm)] = list(harm.hosts)
@@ -120,17 +124,24 @@ class PreviewReport:
         text = next(harm_texts([harm]))
         if harm.remark:
             return Refusal(text, (harm.remark.file,), names_hosts=self._remarks[harm.remark] is None)
-        return Refusal(text, self._files(harm.connections[0].service if harm.connections else None))
+        services = [change.service.partition(":")[0] for change in harm.connections]
+        return Refusal(text, self._files([harm.subject, *services]))
 
-    def _files(self, service_port: str | None) -> tuple[str, ...]:
-        """Return the files that change a Service; else those that change other objects. None stands for any change."""
+    def _files(self, subjects: Sequence[str], known: Sequence[str] = (),
+               kind: EntryKind = EntryKind.UNKNOWN) -> tuple[str, ...]:
+        """Return the ``known`` files, and those that change some Services, pools, ranges or floating IPs.
+
+        If there are none, return the files that can cause an entry of this kind.
+        """
         changing = self._facts.changing
-        if service_port is not None:
-            service = service_port.partition(":")[0]
-            changing = ([manifest for manifest in changing if service in manifest["services"]]
-                        or [manifest for manifest in changing if manifest["kind"] not in ("Service", "EndpointSlice")]
-                        or changing)
-        return tuple(dict.fromkeys(manifest["file"] for manifest in changing or self._facts.manifests))
+        of_kind = [manifest for manifest in changing if manifest["kind"] in _CAUSES.get(kind, ())]
+        names, networks = set(subjects), set(networks_in(" ".join(subjects)))
+        causes = [manifest for manifest in of_kind or changing if names.intersection(manifest["services"])
+                  or networks.intersection(self._facts.networks.get(key_in(manifest).title, ()))]
+        if not causes and not known:
+            without_services = [manifest for manifest in changing if not manifest["services"]]
+            causes = of_kind or without_services or changing or self._facts.manifests
+        return tuple(dict.fromkeys([*known, *(manifest["file"] for manifest in causes)]))
 
 
 def read_remarks(folder: str, results: Path, hosts: Iterable[str]) -> Remarks:

@@ -59,13 +59,35 @@ def test_a_shared_line_with_a_remark_fails_the_files_of_all_its_services(tmp_pat
     changes = [{"kind": "Service", "namespace": "n", "name": name, "file": f"{name}.yml", "action": "changed",
                 "services": [f"n/{name}"]} for name in "abc"]
     remark = Remark(RemarkLevel.LOSS, "changed", "with Helm", ObjectKey("Service", "n", "a"), "a.yml", ("n/a",))
-    (tmp_path / FACTS_FILE).write_text(json.dumps(PreviewFacts(changes, {}, [], [], [], False, {}, [remark], [])))
+    facts = PreviewFacts(changes, {}, [], [], [], False, {}, [remark], [], {})
+    (tmp_path / FACTS_FILE).write_text(json.dumps(facts))
     names, remarks = ["n/a", "n/b"], {remark: None}
     lines = [Entry(EntryKind.SERVICE, "2 Services", ["node1"], is_loss=True, names=names, services=names,
                    subjects=names)]
     fleet = Fleet(verdict=judge({"node1": HostEvidence(Gate(["losses"]), Traffic(0, {}, []))}, remarks=remarks),
                   entries=with_remarks(lines, remarks, ["node1"]))
     assert PreviewReport(str(tmp_path), remarks, fleet).failure == "Refused effects of a.yml, b.yml"
+
+
+def pool(name, cidr, masquerades=True):
+    return manifest("IPPool", name, "projectcalico.org/v3", spec={"cidr": cidr, "natOutgoing": masquerades})
+
+
+def ingress(port):
+    backend = {"service": {"name": "web", "port": {"number": port}}}
+    return manifest("Ingress", "web", "networking.k8s.io/v1", spec={"defaultBackend": backend})
+
+
+@pytest.mark.parametrize(("old", "new"), [
+    (ingress(80), ingress(81)), (pool("pods", "10.244.0.0/16"), pool("pods", "10.244.0.0/16", masquerades=False))],
+    ids=["Ingress", "pool"])
+def test_a_refusal_names_only_the_files_of_its_subject(tmp_path, old, new):
+    # The deletions are in another file.
+    spare, pod = pool("spare", "10.250.0.0/16"), manifest("Pod", "next-1")
+    previewed(tmp_path, [*CLUSTER, pool("pods", "10.244.0.0/16"), spare], [new], [old], deleted=[spare, pod],
+              modules=(*PROXY, "calico_masq"))
+    refused = json.loads((tmp_path / "plan.json").read_text())["preview"]["refused"]
+    assert {file for refusal in refused for file in refusal["files"]} == {str(tmp_path / "head.yml")}
 
 
 def test_harmless_objects_are_counted(tmp_path):
