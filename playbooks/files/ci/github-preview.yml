@@ -55,6 +55,8 @@ jobs:
               if not (command := os.environ.get("NODENET_COMMAND")):
                   return source
               with open(f".nodenet-job/{side}-{quote(path).replace('/', '+')}.yml", "wb") as output:
+                  if path in in_base and not os.path.lexists(source):
+                      return output.name
                   if not os.path.isdir(source) or subprocess.call(["bash", "-eo", "pipefail", "-c", command],
                                                                   cwd=source, stdout=output):
                       sys.exit(f"NODENET_COMMAND cannot render the directory {path} of the {side}.")

@@ -86,6 +86,19 @@ def test_the_job_sees_a_deleted_file(repository):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("ci", "variables"), [("github", {}), ("gitlab", {"nodenet_proposed_command": "cat db.yml"})])
+def test_the_job_sees_a_deleted_directory(repository, ci, variables):
+    write_files(repository, {f"{APPS}/db.yml": TEMPLATE.replace("@NAME@", "db")})
+    job = job_of(repository, ci, nodenet_proposed_namespace="store", **variables)
+    commit(repository, MAIN)
+    shutil.rmtree(repository / APPS)
+    commit(repository)
+    job.run(succeeds=False, installs=False, CI_DEFAULT_BRANCH="main")
+    [loss] = losses(repository)
+    assert "store/db" in loss
+
+
+@pytest.mark.slow
 def test_a_command_that_prints_nothing_fails_the_job(repository):
     job = job_of(repository, "github", nodenet_proposed_command="true")
     assert "no manifest" in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="main")

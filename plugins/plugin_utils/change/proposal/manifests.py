@@ -112,7 +112,7 @@ def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: st
     if not SHORT_NAME.accepts(default):
         raise ClusterFileError(f"The namespace {short_repr(default)} is not {SHORT_NAME.description}")
     _check_base(base, applied)
-    head, removed, before = _read(applied, bool(base)), _read(deleted, False), _read(base, True)
+    head, removed, before = _read_head(applied, base), _read(deleted, False), _read(base, True)
     _check_contents(head, removed, before)
     if base and not head.objects and not before.objects:
         raise no_manifest(", ".join(applied))
@@ -151,6 +151,15 @@ def _check_contents(head: PathContent, removed: PathContent, before: PathContent
         if document.content not in old_mistakes:
             raise ClusterFileError(document.error)
     refuse_patches([file for content in (head, removed, before) for file, _item in content.objects])
+
+
+def _read_head(paths: Sequence[str], base: Sequence[str]) -> PathContent:
+    """Return the head. Of several paths, a missing one needs its name in the base, or a typo would hide manifests."""
+    gone = [path for path in paths if not os.path.lexists(path)
+            and any(len(paths) == 1 or Path(path).name == Path(old).name for old in base)]
+    head = _read([path for path in paths if path not in gone], bool(base))
+    head.notes.extend(f"{path} does not exist, so its manifests count as deleted" for path in gone)
+    return head
 
 
 def _read(paths: Sequence[str], may_be_empty: bool) -> PathContent:

@@ -103,6 +103,23 @@ def test_one_side_can_be_empty(change):
         change([], [])
 
 
+@pytest.mark.parametrize(("head", "base"), [(["gone"], ["old/shop"]), (["shop/", "cart"], ["old/shop", "old/cart"])])
+def test_a_deleted_directory_deletes_its_objects(tmp_path, monkeypatch, cluster, head, base):
+    write(tmp_path, {"old/shop/a.yml": json.dumps(SHOP), "old/cart/a.yml": json.dumps(CART),
+                     "cart/a.yml": json.dumps(CART)})
+    monkeypatch.chdir(tmp_path)
+    proposal = propose(cluster, read_manifests(head, [], base=base))
+    assert actions(proposal) == {"shop": "deleted"} and f"{head[0]} does not exist" in proposal.notes[0]
+
+
+@pytest.mark.parametrize(("head", "base"), [(["typo"], []), (["cart", "typo"], ["old/cart"])])
+def test_a_mistyped_path_of_the_head_is_an_error(tmp_path, monkeypatch, head, base):
+    write(tmp_path, {"old/cart/a.yml": json.dumps(CART), "cart/a.yml": json.dumps(CART)})
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ClusterFileError, match="typo cannot be read"):
+        read_manifests(head, [], base=base)
+
+
 @pytest.mark.parametrize(("base", "message"), [
     ("missing", "missing does not exist. .* give an empty file"), ("error.yml", "error.yml has no manifest"),
     ("head/old", "is inside .*head"), ("remote", "remote has no manifest")])
