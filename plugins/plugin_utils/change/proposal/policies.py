@@ -1,24 +1,27 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the policies that treat pods differently after their labels or ports change.
+"""Finds the policies that treat pods differently after their labels or ports change, or a Service gets other pods.
 
 It evaluates the selectors of Kubernetes, Calico and Cilium. What a policy then does to a connection stays unknown.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.label_selector import NAMESPACE_LABEL, matches_labels, terms_of
-from ....module_utils.cluster.lenient import mapping_in, mappings_among
+from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ....module_utils.felix.detect.selector import selects
 from ....module_utils.messages import first_names, one_line
+from .endpoints import EndpointSource
 from .field_changes import describe_fields, field_changes
 from .manifests import Edit
-from .objects import ApiObject, labels_of, spec_of
+from .objects import ApiObject, ObjectKey, labels_of, spec_of
+from .pod_index import PodIndex
 from .remarks import Remark, unknown_remark
+from .store import ObjectStore
 from .templates import declared_ports
 
 _SELECTORS = ("podSelector", "endpointSelector", "fromEndpoints", "toEndpoints", "selector", "notSelector")
@@ -26,6 +29,8 @@ _PORTS = ("ports", "notPorts")
 _CILIUM_NAMESPACE = "io.kubernetes.pod.namespace"
 #: Policies are not nested more deeply.
 _MAX_DEPTH = 8
+#: The name and the number of a port of a pod.
+_Port = tuple[Any, Any]
 
 
 class PodChange(NamedTuple):
@@ -52,14 +57,75 @@ def is_policy(edit: Edit) -> bool:
     return edit.key.kind.endswith("NetworkPolicy")
 
 
-def policy_remarks(changes: Iterable[PodChange], policies: Sequence[Edit]) -> Iterator[Remark]:
-    """Yield at most one remark for each change."""
-    references = [(one_line(policy.key.name), reference) for policy in policies
+def policy_remarks(objects: Sequence[Edit], changes: Sequence[PodChange], services: Mapping[ObjectKey, str],
+                   before: ObjectStore, after: ObjectStore) -> Iterator[Remark]:
+    """Yield at most one remark for each change of pods, and for each Service that none of these remarks explains.
+
+    ``objects``: they include the policies. ``services``: those that a change affects, each with its file.
+    """
+    references = [(one_line(policy.key.name), reference) for policy in filter(is_policy, objects)
                   for reference in _references(policy.new or {}, policy.key.namespace)]
-    for change in changes:
-        if labels_of(change.old) != labels_of(change.new) or _ports(change.old) != _ports(change.new):
-            remark = next(filter(None, (_remark(change, *pair) for pair in references)), None)
-            yield from [remark] if remark else []
+    if not references:
+        return
+    reported = {}
+    for change in filter(_is_changed, changes):
+        if remark := next(filter(None, (_remark(change, *pair) for pair in references)), None):
+            reported[change.edit.key] = change.new
+            yield remark
+    old_pods, new_pods = PodIndex(before.original("Pod")), PodIndex(_final_pods(before, after, changes))
+    explained = PodIndex(reported)
+    for key, file in services.items():
+        old, new = _behind(key, before, old_pods), _behind(key, after, new_pods)
+        if old and new and old != new and not _behind(key, after, explained):
+            for policy, reference in references:
+                if text := _difference(reference, key.namespace, old, new):
+                    yield unknown_remark(key, file, text, f"the policy {policy} treats them differently")
+                    break
+
+
+def _is_changed(change: PodChange) -> bool:
+    return labels_of(change.old) != labels_of(change.new) or _ports(change.old) != _ports(change.new)
+
+
+def _final_pods(before: ObjectStore, after: ObjectStore, changes: Sequence[PodChange]) -> dict[ObjectKey, ApiObject]:
+    """Return the Pods. A running one stands for those that its workload adds, which lack the labels of others."""
+    running = {change.edit.key: change.new for change in changes if change.new.get("kind") == "Pod"}
+    pods = dict(after.original("Pod"))
+    for key in pods.keys() - before.original("Pod"):
+        owners = [ObjectKey(str(owner.get("kind")), key.namespace, str(owner.get("name")))
+                  for owner in mappings_among(value_at(pods[key], "metadata", "ownerReferences"))]
+        pods[key] = next((running[owner] for owner in owners if owner in running), pods[key])
+    return pods
+
+
+def _behind(key: ObjectKey, store: ObjectStore, pods: PodIndex) -> list[tuple[ApiObject, list[_Port]]]:
+    """Return the pods that a Service selects, each with the ports to which it sends connections."""
+    source = EndpointSource.of(store.get(key))
+    if source is None:
+        return []
+    targets = sorted({target for _name, _protocol, target in source.ports}, key=str)
+    return [(pod, [next((port for port in _ports(pod) if target in port), (None, target)) for target in targets])
+            for pod in pods.matching(key.namespace, source.selector)]
+
+
+def _difference(reference: _Reference, namespace: str, old: Sequence[tuple[ApiObject, list[_Port]]],
+                new: Sequence[tuple[ApiObject, list[_Port]]]) -> str:
+    """Return what changes for a selector about the pods behind a Service; empty if nothing does."""
+    was_selected, is_selected = ({_selects(reference, namespace, pod) for pod, _targets in pods} for pods in (old, new))
+    old_labels, new_labels = ({str(labels_of(pod)) for pod, _targets in pods} for pods in (old, new))
+    is_undecided = None in is_selected and not new_labels <= old_labels
+    if is_selected - was_selected or True in was_selected - is_selected or is_undecided:
+        return "the pods behind it get other labels"
+    old_ports, new_ports = ({port for _pod, targets in pods for port in targets} for pods in (old, new))
+    if True in is_selected and new_ports - old_ports and (lost := _lost_ports(reference, old_ports, new_ports)):
+        return f"the pods behind it get connections on other ports than {lost}"
+    return ""
+
+
+def _lost_ports(reference: _Reference, old: Collection[_Port], new: Collection[_Port]) -> str:
+    """Return the numbers of the old ports for which a policy has an entry that fits none of the new ones."""
+    return first_names(sorted({str(port[1]) for named in reference.ports
+                               if not any(_names(named, port) for port in new) for port in old if _names(named, port)}))
 
 
 def _remark(change: PodChange, policy: str, reference: _Reference) -> Remark | None:
@@ -69,11 +135,8 @@ def _remark(change: PodChange, policy: str, reference: _Reference) -> Remark | N
     if labels and (was_selected != is_selected or is_selected is None):
         return unknown_remark(edit.key, edit.file, f"label {describe_fields(labels, with_values=True)}",
                               f"the policy {policy} selects pods by it")
-    old, new = _ports(change.old), _ports(change.new)
-    lost = [str(port[1]) for named in reference.ports if not any(_names(named, port) for port in new)
-            for port in old if _names(named, port)]
-    if is_selected and lost:
-        return unknown_remark(edit.key, edit.file, f"port {first_names(sorted(set(lost)))} of its pods changes",
+    if is_selected and (lost := _lost_ports(reference, _ports(change.old), _ports(change.new))):
+        return unknown_remark(edit.key, edit.file, f"port {lost} of its pods changes",
                               f"the policy {policy} names that port")
     return None
 
@@ -84,6 +147,7 @@ def _references(policy: ApiObject, namespace: str) -> Iterator[_Reference]:
         ingress, egress = ([rule for name, rules in spec.items() if str(name).startswith(direction)
                             for rule in mappings_among(rules)] for direction in ("ingress", "egress"))
         subject = {name: value for name, value in spec.items() if not str(name).startswith(("ingress", "egress"))}
+        # Each part has selectors, and comes with the rules whose ports are those of the selected pods.
         parts = [(subject, ingress), (ingress, []), *((rule, rule) for rule in egress)]
         for part, with_ports in parts:
             ports = [port for _parent, ports in _fields(with_ports, _PORTS) for port in _as_list(ports)]
@@ -139,11 +203,11 @@ def _terms(selector: ApiObject) -> list[ApiObject]:
     return [term for term in terms if not term["key"].startswith("io.cilium.")]
 
 
-def _ports(pod: ApiObject) -> list[tuple[Any, Any]]:
+def _ports(pod: ApiObject) -> list[_Port]:
     return [(port.get("name"), port.get("containerPort")) for port in declared_ports(pod)]
 
 
-def _names(named: Any, port: tuple[Any, Any]) -> bool:
+def _names(named: Any, port: _Port) -> bool:
     """Return whether a port in a policy, which can be a name, a number or a range, includes a port of a pod."""
     if isinstance(named, dict):
         inner = mapping_in(named, "portNumber") or named

@@ -20,11 +20,11 @@ from .apply import claimed_values, content_of, kept_fields, requested_objects
 from .controllers import Controllers
 from .endpoints import MANAGED_BY, SLICE_CONTROLLER
 from .hints import ZONE_LABEL
-from .manifests import Edit, Manifest, Manifests, edits_of_cluster
+from .manifests import Edit, Manifest, Manifests
 from .objects import NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, annotations_of, is_calico_kind, labels_of
 from .other_kinds import stored_object
-from .policies import is_policy, policy_remarks
-from .references import has_references, reference_remarks
+from .policies import policy_remarks
+from .references import reference_remarks, referring_objects
 from .remarks import Remark, RemarkLevel
 from .services import stored_service
 from .sources import source_remarks
@@ -146,23 +146,17 @@ class _Proposer:
                         list(dict.fromkeys(self._notes)), list(dict.fromkeys(map(self._with_lack, self._remarks))))
 
     def _of_references(self, before: list[Any], after: list[Any]) -> list[Remark]:
-        """Return the remarks about what refers to changed objects. A manifest replaces the cluster's object."""
-        unchanged = [Edit(key, body["apiVersion"], file, body, body)
-                     for key, file, body, *_rest in self._manifests.unchanged]
-        objects: dict[tuple[str, ObjectKey], Edit] = {}
-        for edit in (*edits_of_cluster(self._items), *unchanged, *self._manifests.others):
-            if has_references(edit) or is_policy(edit):
-                identity = edit.group, edit.key
-                # Without a base, the cluster's object is the old one. Without that, too, the manifest is.
-                old = edit.old if self._manifests.has_base else objects.get(identity, edit).old or edit.new
-                objects[identity] = edit._replace(old=old)
-        remarks = list(policy_remarks(self._controllers.pod_changes, list(filter(is_policy, objects.values()))))
-        if referring := list(filter(has_references, objects.values())):
-            known = {*(edit.key for edit in objects.values()), *(edit.key for edit in self._edits if edit.is_evaluated)}
-            open_namespaces = {remark.key.namespace for remark in self._remarks
-                               if remark.level == RemarkLevel.UNKNOWN and remark.key not in known}
-            remarks += reference_remarks(referring, Traffic(before), Traffic(after), open_namespaces)
-        return remarks
+        """Return the remarks about what refers to changed objects."""
+        objects = referring_objects(self._items, self._manifests)
+        if not objects:
+            return []
+        old, new = Traffic(before), Traffic(after)
+        known = {*(edit.key for edit in objects), *(edit.key for edit in self._edits if edit.is_evaluated)}
+        open_keys = {remark.key for remark in self._remarks if remark.level == RemarkLevel.UNKNOWN} - known
+        files = {ObjectKey("Service", *name.split("/", 1)): change.file
+                 for change in self._changes for name in change.services}
+        return [*policy_remarks(objects, self._controllers.pod_changes, files, old.store, new.store),
+                *reference_remarks(objects, self._manifests, old, new, open_keys)]
 
     def _with_lack(self, remark: Remark) -> Remark:
         """Mark the remark about an object that would be evaluated if the input had its kind."""

@@ -8,148 +8,141 @@ A reference breaks whichever side changes: an unchanged Ingress loses its backen
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.label_selector import matches_labels
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ....module_utils.messages import first_names, one_line
-from .manifests import Edit
+from .manifests import Edit, Manifests, edits_of_cluster
 from .objects import ApiObject, ObjectKey, labels_of, spec_of
-from .remarks import Remark, RemarkLevel
+from .policies import is_policy
+from .remarks import Remark, RemarkLevel, unknown_remark
+from .route_requests import Surroundings, backend_fault, request_remarks
+from .route_rules import ROUTING_KINDS, Backend
 from .templates import declared_ports
 from .traffic import Traffic
 
 _HTTPS = 443
-
-
-class Backend(NamedTuple):
-    """A reference to a port of a Service."""
-
-    #: What the backend is for, such as a host and a path. It stays if the backend is replaced.
-    purpose: str
-    service: ObjectKey
-    #: The number or the name.
-    port: Any
-    protocol: str = "TCP"
-
-
-def _backend(purpose: object, reference: ApiObject, namespace: str, port: Any, protocol: str = "TCP") -> Backend:
-    service = ObjectKey("Service", str(reference.get("namespace") or namespace), str(reference.get("name")))
-    return Backend(json.dumps(purpose, default=str), service, port, protocol)
-
-
-def _of_ingress(body: ApiObject, namespace: str) -> Iterator[Backend]:
-    backends: list[tuple[object, Any]] = [("default", spec_of(body).get("defaultBackend"))]
-    backends += [([rule.get("host"), path.get("path")], path.get("backend"))
-                 for rule in mappings_among(spec_of(body).get("rules"))
-                 for path in mappings_among(value_at(rule, "http", "paths"))]
-    for purpose, backend in backends:
-        port = value_at(backend, "service", "port", "name") or value_at(backend, "service", "port", "number")
-        # With this name, an annotation defines what happens.
-        if port and port != "use-annotation":
-            yield _backend(purpose, backend["service"], namespace, port)
-
-
-def _of_route(body: ApiObject, namespace: str) -> Iterator[Backend]:
-    protocol = "UDP" if body.get("kind") == "UDPRoute" else "TCP"
-    for rule in mappings_among(spec_of(body).get("rules")):
-        for reference in mappings_among(rule.get("backendRefs")):
-            is_service = not reference.get("group") and reference.get("kind") in (None, "Service")
-            if is_service and reference.get("weight") != 0:
-                yield _backend(rule.get("matches"), reference, namespace, reference.get("port"), protocol)
-
-
-def _called(purpose: object, service: Any) -> Iterator[Backend]:
-    """Yield a Service that the API server calls."""
-    if isinstance(service, dict):
-        yield _backend(purpose, service, "default", service.get("port") or _HTTPS)
-
-
-def _of_webhooks(body: ApiObject, _namespace: str) -> Iterator[Backend]:
-    for webhook in mappings_among(body.get("webhooks")):
-        yield from _called(webhook.get("name"), value_at(webhook, "clientConfig", "service"))
-
-
-def _of_api_service(body: ApiObject, _namespace: str) -> Iterator[Backend]:
-    return _called("", spec_of(body).get("service"))
-
-
-def _of_conversion(body: ApiObject, _namespace: str) -> Iterator[Backend]:
-    return _called("", value_at(spec_of(body), "conversion", "webhook", "clientConfig", "service"))
-
-
-_GATEWAY, _ADMISSION = "gateway.networking.k8s.io", "admissionregistration.k8s.io"
-#: The backends of an object, by API group and kind. A broken one is a loss.
-_BACKENDS: dict[tuple[str, str], Callable[[ApiObject, str], Iterator[Backend]]] = {
-    ("networking.k8s.io", "Ingress"): _of_ingress,
-    **{(_GATEWAY, f"{protocol}Route"): _of_route for protocol in ("HTTP", "GRPC", "TLS", "TCP", "UDP")},
-    (_ADMISSION, "ValidatingWebhookConfiguration"): _of_webhooks,
-    (_ADMISSION, "MutatingWebhookConfiguration"): _of_webhooks,
-    ("apiregistration.k8s.io", "APIService"): _of_api_service,
-    ("apiextensions.k8s.io", "CustomResourceDefinition"): _of_conversion}
-#: The kind that a monitor selects, and its field with the ports. A lost target is a warning.
+#: The kinds that name Services which the API server calls, with the path to that field in the spec.
+_CALLERS = {("admissionregistration.k8s.io", "ValidatingWebhookConfiguration"): (),
+            ("admissionregistration.k8s.io", "MutatingWebhookConfiguration"): (),
+            ("apiregistration.k8s.io", "APIService"): ("service",),
+            ("apiextensions.k8s.io", "CustomResourceDefinition"): ("conversion", "webhook", "clientConfig", "service")}
+#: The kind that a monitor selects, and its field with the ports.
 _MONITORS = {("monitoring.coreos.com", "ServiceMonitor"): ("Service", "endpoints"),
              ("monitoring.coreos.com", "PodMonitor"): ("Pod", "podMetricsEndpoints")}
+_KINDS = {*ROUTING_KINDS, *_CALLERS, *_MONITORS}
 
 
-def has_references(edit: Edit) -> bool:
-    """Return whether the kind of an object is in one of the tables."""
-    return (edit.group, edit.key.kind) in _BACKENDS or (edit.group, edit.key.kind) in _MONITORS
+class _Call(NamedTuple):
+    """A Service that the API server calls."""
+
+    edit: Edit
+    #: The kind, and the name of the webhook or the API.
+    purpose: tuple[str, str]
+    backend: Backend
+    #: Whether the API server goes on if the call fails.
+    is_optional: bool
 
 
-def reference_remarks(objects: Sequence[Edit], before: Traffic, after: Traffic,
-                      open_namespaces: Collection[str]) -> Iterator[Remark]:
-    """Yield the remarks about objects with references. An unchanged one has the same ``old`` and ``new``.
+def referring_objects(items: list[Any], manifests: Manifests) -> list[Edit]:
+    """Return the objects with references, and the policies. An unchanged one has the same ``old`` and ``new``."""
+    unchanged = [Edit(key, body["apiVersion"], file, body, body) for key, file, body, *_rest in manifests.unchanged]
+    deletions_first = sorted(manifests.others, key=lambda edit: edit.new is not None)
+    objects: dict[tuple[str, ObjectKey], Edit] = {}
+    for edit in (*edits_of_cluster(items), *unchanged, *deletions_first):
+        if (edit.group, edit.key.kind) in _KINDS or is_policy(edit):
+            known = objects.get((edit.group, edit.key), edit).old
+            # Without a base, the cluster's object is the old one. Without that, too, the manifest is.
+            old = (edit.old or known) if manifests.has_base else (known or edit.new)
+            objects[edit.group, edit.key] = edit._replace(old=old)
+    return list(objects.values())
 
-    ``open_namespaces``: those with a change that is not evaluated, and so can create a Service.
-    """
-    for edit in objects:
-        if edit.old is None or edit.new is None:
+
+def reference_remarks(objects: Sequence[Edit], manifests: Manifests, before: Traffic, after: Traffic,
+                      open_keys: Collection[ObjectKey]) -> Iterator[Remark]:
+    """Yield the remarks about ``referring_objects``. ``open_keys``: the other objects whose change is not evaluated."""
+    routing, callers, monitors = ([edit for edit in objects if (edit.group, edit.key.kind) in kinds]
+                                  for kinds in (ROUTING_KINDS, _CALLERS, _MONITORS))
+    described = [*(manifest.key for manifest in (*manifests.base, *manifests.applied)),
+                 *(edit.key for edit in routing if edit.key.kind == "ReferenceGrant")]
+    surroundings = Surroundings({key.namespace for key in open_keys},
+                                [str(edit.new) for edit in manifests.others if edit.key in open_keys],
+                                {key.namespace for key in described})
+    yield from request_remarks(routing, before, after, surroundings)
+    yield from _of_calls(callers, before, after, surroundings.open_namespaces)
+    yield from _of_monitors(monitors, before, after)
+
+
+def _calls(edit: Edit, body: ApiObject | None) -> Iterator[_Call]:
+    if path := _CALLERS[edit.group, edit.key.kind]:
+        services = [(edit.key.name, value_at(spec_of(body), *path), False)]
+    else:
+        services = [(str(webhook.get("name")), value_at(webhook, "clientConfig", "service"),
+                     webhook.get("failurePolicy") == "Ignore")
+                    for webhook in mappings_among(value_at(body, "webhooks"))]
+    for name, service, is_optional in services:
+        if isinstance(service, dict):
+            backend = Backend.of(service, "default", service.get("port") or _HTTPS)
+            yield _Call(edit, (edit.key.kind, name), backend, is_optional)
+
+
+def _of_calls(callers: Sequence[Edit], before: Traffic, after: Traffic,
+              open_namespaces: Collection[str]) -> Iterator[Remark]:
+    old = [call for edit in callers for call in _calls(edit, edit.old)]
+    worked = {call.backend for call in old if not backend_fault(call.backend, before)}
+    # For each call that has failed no request: whether that is only because the API server skipped it.
+    skipped = {call.purpose: call.backend not in worked for call in old if call.backend in worked or call.is_optional}
+    for call in (call for edit in callers for call in _calls(edit, edit.new)):
+        if call.backend in worked:
+            yield from _of_call(call, after, ())
+        elif call.purpose in skipped and not (skipped[call.purpose] and call.is_optional):
+            yield from _of_call(call, after, open_namespaces)
+
+
+def _of_call(call: _Call, after: Traffic, open_namespaces: Collection[str]) -> Iterator[Remark]:
+    edit, service = call.edit, call.backend.service
+    if fault := backend_fault(call.backend, after):
+        level, warning = RemarkLevel.LOSS, f"requests through {edit.key.title} fail"
+        if call.is_optional:
+            level, warning = RemarkLevel.WARNING, f"the API server skips the webhook {one_line(call.purpose[1])}"
+        elif service.namespace in open_namespaces:
+            level = RemarkLevel.UNKNOWN
+        yield Remark(level, f"its backend {one_line(service.full_name)} {fault}", warning, edit.key, edit.file,
+                     (service.full_name,))
+
+
+def _of_monitors(monitors: Sequence[Edit], before: Traffic, after: Traffic) -> Iterator[Remark]:
+    """Yield the remarks. A deleted monitor counts only if a new one can be its replacement."""
+    watched = {key for edit in monitors if edit.new for key in _selected(edit, edit.new, after)}
+    has_new_monitor = any(edit.old is None for edit in monitors)
+    for edit in monitors:
+        if edit.old is None or not (edit.new or has_new_monitor):
             continue
-        if read := _BACKENDS.get((edit.group, edit.key.kind)):
-            old, new = (list(read(body, edit.key.namespace)) for body in (edit.old, edit.new))
-            yield from _of_backends(edit, [backend for backend in old if not _fault(backend, before)], new, after,
-                                    open_namespaces)
-        else:
+        if unlabelled := sorted(key.full_name for key in _unlabelled(edit, before, after, watched)):
+            yield unknown_remark(edit.key, edit.file, f"it no longer selects {first_names(unlabelled)}",
+                                 "a Service without the label of its monitor is no longer scraped")
+        elif edit.new:
             yield from _of_monitor(edit, before, after)
 
 
-def _of_backends(edit: Edit, worked: Sequence[Backend], backends: Iterable[Backend], after: Traffic,
-                 open_namespaces: Collection[str]) -> Iterator[Remark]:
-    purposes, targets = {backend.purpose for backend in worked}, {backend[1:] for backend in worked}
-    for backend in backends:
-        is_kept = backend[1:] in targets
-        if (is_kept or backend.purpose in purposes) and (fault := _fault(backend, after)):
-            is_open = not is_kept and backend.service.namespace in open_namespaces
-            name = one_line(backend.service.full_name)
-            yield Remark(RemarkLevel.UNKNOWN if is_open else RemarkLevel.LOSS, f"its backend {name} {fault}",
-                         f"requests through {edit.key.title} fail", edit.key, edit.file, (backend.service.full_name,))
-
-
-def _fault(backend: Backend, traffic: Traffic) -> str:
-    """Return why a backend cannot answer; empty if it can."""
-    service = traffic.store.get(backend.service)
-    if service is None:
-        return "does not exist"
-    if spec_of(service).get("type") == "ExternalName":
-        return ""
-    ports = [port for port in mappings_among(spec_of(service).get("ports"))
-             if backend.port in (port.get("port"), port.get("name"))
-             and (port.get("protocol") or "TCP") == backend.protocol]
-    if not ports:
-        return f"has no port {one_line(backend.port)}"
-    if not traffic.has_endpoints(backend.service, ports[0]):
-        return f"has no endpoints for port {one_line(backend.port)}"
-    return ""
+def _unlabelled(monitor: Edit, before: Traffic, after: Traffic, watched: set[ObjectKey]) -> Iterator[ObjectKey]:
+    """Yield the Services that lose the labels of a monitor. A new one with the same selector replaces a deleted one."""
+    if monitor.key.kind != "ServiceMonitor":
+        return
+    labelled = watched.union(_selected(monitor, monitor.old, after))
+    for key, service in _selected(monitor, monitor.old, before).items():
+        successors = [key] if after.store.get(key) else [
+            other for other, item in after.store.in_namespace("Service", key.namespace).items()
+            if not before.store.get(other) and spec_of(item).get("selector") == spec_of(service).get("selector")]
+        if labelled.isdisjoint(successors):
+            yield from successors
 
 
 def _of_monitor(edit: Edit, before: Traffic, after: Traffic) -> Iterator[Remark]:
     """Yield a remark if a port of a monitor has no target left, or loses one that still exists."""
-    kind, field = _MONITORS[edit.group, edit.key.kind]
-    old, new = (_targets(spec_of(body), edit.key.namespace, kind, field, traffic)
-                for body, traffic in ((edit.old, before), (edit.new, after)))
+    old, new = _targets(edit, edit.old, before), _targets(edit, edit.new, after)
     scraped = {key for keys in old.values() for key in keys}
     for port, keys in new.items():
         lost = old.get(port, set() if keys else scraped) - keys
@@ -159,16 +152,23 @@ def _of_monitor(edit: Edit, before: Traffic, after: Traffic) -> Iterator[Remark]
                          "their metrics are no longer collected", edit.key, edit.file)
 
 
-def _targets(spec: ApiObject, namespace: str, kind: str, field: str, traffic: Traffic) -> dict[str, set[ObjectKey]]:
-    """Return the objects that a monitor selects and that have a port, for each of its ports."""
-    namespaces = mapping_in(spec, "namespaceSelector")
+def _selected(monitor: Edit, body: ApiObject | None, traffic: Traffic) -> dict[ObjectKey, ApiObject]:
+    """Return the objects that the old or the new state of a monitor selects."""
+    kind, _field = _MONITORS[monitor.group, monitor.key.kind]
+    namespaces = mapping_in(spec_of(body), "namespaceSelector")
     names = namespaces["matchNames"] if isinstance(namespaces.get("matchNames"), list) else []
-    selected = {key: item for space in ([None] if namespaces.get("any") else names or [namespace])
-                for key, item in traffic.store.in_namespace(kind, space).items()
-                if matches_labels(mapping_in(spec, "selector"), labels_of(item))}
+    return {key: item for space in ([None] if namespaces.get("any") else names or [monitor.key.namespace])
+            for key, item in traffic.store.in_namespace(kind, space).items()
+            if matches_labels(mapping_in(spec_of(body), "selector"), labels_of(item))}
+
+
+def _targets(monitor: Edit, body: ApiObject | None, traffic: Traffic) -> dict[str, set[ObjectKey]]:
+    """Return the objects that a monitor selects and that have a port, for each of its ports."""
+    _kind, field = _MONITORS[monitor.group, monitor.key.kind]
+    selected = _selected(monitor, body, traffic)
     return {str(endpoint.get("port") or endpoint.get("portNumber") or endpoint.get("targetPort")): {
         key for key, item in selected.items() if _has_port(item, endpoint)}
-        for endpoint in mappings_among(spec.get(field))}
+        for endpoint in mappings_among(spec_of(body).get(field))}
 
 
 def _has_port(item: ApiObject, endpoint: ApiObject) -> bool:

@@ -27,7 +27,8 @@ def ingress(name="shop", path="/", **port):
 
 def route(kind="HTTPRoute", **reference):
     return manifest(kind, "front", GATEWAY,
-                    spec={"rules": [{"backendRefs": [{"name": "shop", "port": 80, **reference}]}]})
+                    spec={"parentRefs": [{"name": "edge"}],
+                          "rules": [{"backendRefs": [{"name": "shop", "port": 80, **reference}]}]})
 
 
 def remarks(folder, base, head, others=()):
@@ -67,10 +68,8 @@ RELEASE = manifest("HelmRelease", "cart", "helm.toolkit.fluxcd.io/v2")
     ([shop(), ingress()], [shop("www"), ingress(name="shop", number=80)], []),
     ([shop(), ingress()], [shop(), ingress(name="shpo")], ["loss"]),
     ([shop(), ingress()], [shop(), ingress(name="cart"), RELEASE], ["unknown"]),
-    ([shop(), ingress()], [shop("www"), ingress(path="/new")], ["loss"]),
     ([shop(), ingress(name="gone")], [shop("www"), ingress(name="gone")], []),
     ([shop()], [shop("www"), ingress()], []),
-    ([shop(), ingress()], [shop("www")], []),
     ([shop(), route(weight=0)], [shop(port=81), route(weight=0)], []),
     ([shop(), route(kind="UDPRoute")], [shop(port=81), route(kind="UDPRoute")], []),
     ([shop(), workload(), ingress()], [shop(), ingress()], ["loss"])])
@@ -86,7 +85,7 @@ SCRAPED = workload(labels={**LABELS, "role": "x"}, ports={"http": 8080, "metrics
 
 
 @pytest.mark.parametrize(("monitor", "head", "is_lost"), [
-    (SERVICE_MONITOR, [shop("www"), SCRAPED], True), (SERVICE_MONITOR, [shop(labels={"team": "b"}), SCRAPED], True),
+    (SERVICE_MONITOR, [shop("www"), SCRAPED], True),
     (SERVICE_MONITOR, [shop(labels={"team": "a", "more": "b"}), SCRAPED], False),
     (POD_MONITOR, [shop(), workload(ports={"http": 8080, "metrics": 9090})], True),
     (POD_MONITOR, [shop(), workload(labels={**LABELS, "role": "x"})], True),
@@ -96,6 +95,39 @@ def test_a_monitor_that_loses_its_target_is_a_warning(tmp_path, monitor, head, i
              for item in export(shop(), SCRAPED)]
     proposal = compared(tmp_path, items, [shop(), SCRAPED, monitor], [*head, monitor])
     assert [(remark.level, remark.key.kind) for remark in proposal.remarks] == [("warning", monitor["kind"])] * is_lost
+
+
+def renamed(item, name):
+    return {**item, "metadata": {**item["metadata"], "name": name}}
+
+
+TEAM_B = {**SERVICE_MONITOR, "spec": {**SERVICE_MONITOR["spec"], "selector": {"matchLabels": {"team": "b"}}}}
+
+
+@pytest.mark.parametrize(("head", "levels"), [
+    ([shop(labels={}), SERVICE_MONITOR], ["unknown"]),
+    ([shop(labels={}), renamed(SERVICE_MONITOR, "next")], ["unknown"]),
+    ([renamed(shop(labels={}), "next"), SERVICE_MONITOR], ["unknown"]),
+    ([renamed(shop(), "next"), SERVICE_MONITOR], []), ([shop(labels={"team": "b"}), TEAM_B], []),
+    ([shop(labels={"team": "b"}), renamed(TEAM_B, "next")], []), ([shop(labels={})], [])])
+def test_a_service_that_loses_the_label_of_its_monitor_is_unknown(tmp_path, head, levels):
+    items = [{**item, "metadata": {**item["metadata"], "labels": {"team": "a"}}} if item["kind"] == "Service" else item
+             for item in export(shop(), workload())]
+    proposal = compared(tmp_path, items, [shop(), SERVICE_MONITOR], head)
+    assert [remark.level for remark in proposal.remarks if remark.key.kind == "ServiceMonitor"] == levels
+
+
+def webhook(name="check", failure="Fail", port=80):
+    return manifest("ValidatingWebhookConfiguration", name, "admissionregistration.k8s.io/v1", webhooks=[
+        {"name": "one", "failurePolicy": failure, "clientConfig": {"service": {**CALLED["service"], "port": port}}}])
+
+
+@pytest.mark.parametrize(("old", "new", "levels"), [
+    (webhook(failure="Ignore"), webhook(failure="Ignore", port=81), ["warning"]),
+    (webhook(failure="Ignore", port=81), webhook(port=81), ["loss"]),
+    (webhook(), webhook("next", port=81), ["loss"]), (webhook(), webhook("next"), [])])
+def test_only_a_required_webhook_fails_requests(tmp_path, old, new, levels):
+    assert [level for level, _kind, text in remarks(tmp_path, [old], [new]) if "its backend" in text] == levels
 
 
 def policy(namespace="default", kind="NetworkPolicy", version="networking.k8s.io/v1", **spec):
@@ -130,6 +162,26 @@ MOVED = workload(labels={**LABELS, "role": "x"}, ports={"http": 8081, "metrics":
 def test_a_policy_counts_if_it_treats_the_pods_differently(tmp_path, guard, head, is_open):
     proposal = compared(tmp_path, export(shop(), SCRAPED), [shop(), SCRAPED, guard], [shop(), head, guard])
     assert [remark.level for remark in proposal.remarks if "policy guard" in remark.warning] == ["unknown"] * is_open
+
+
+FRONT = service(selector={"tier": "front"})
+WEB = workload(name="web", labels={"app": "web", "tier": "front"})
+
+
+@pytest.mark.parametrize(("head", "is_open"), [
+    ([FRONT, WEB], True), ([FRONT, SCRAPED, WEB], True), ([FRONT, renamed(SCRAPED, "web")], False),
+    ([FRONT, renamed(MOVED, "web")], True), ([service(selector={"tier": "front"}, target="metrics"), SCRAPED], True),
+    ([service(selector={"tier": "front"}, target=8080), SCRAPED], False),
+    ([service(selector={"app": "cart"}), SCRAPED], True),
+    ([FRONT, {**SCRAPED, "spec": {**SCRAPED["spec"], "replicas": 5}}], False)])
+@pytest.mark.parametrize("is_exported", [False, True])
+def test_the_pods_behind_a_service_must_keep_their_policies(tmp_path, head, is_open, is_exported):
+    guards = [allowing(8080)]
+    items = [*export(FRONT, SCRAPED, workload(name="cart", labels={"app": "cart"})), *guards * is_exported]
+    guards *= not is_exported
+    proposal = compared(tmp_path, items, [FRONT, SCRAPED, *guards], [*head, *guards])
+    assert [(remark.level, remark.subjects) for remark in proposal.remarks
+            if "policy guard" in remark.warning] == [("unknown", ("default/shop",))] * is_open
 
 
 @pytest.mark.parametrize(("old", "new", "target", "level"), [
