@@ -150,8 +150,11 @@ attributes:
     support: none
 notes:
   - Null means that an option or a field is not set. The task fails before it writes if a null or an empty text, at any
-    depth, replaces a value of the last run and so removes or changes a rule or lifts a restriction. To make such a
-    change, leave the option or field out. A null that the last run had, too, keeps its meaning.
+    depth, replaces a value of the last run and so removes or changes a rule. A limit that loses its value fails the
+    task even if no rule changes. To make such a change, leave the option or field out. A null that the last run had,
+    too, keeps its meaning.
+  - An empty text is a value where Kubernetes stores one, such as the name of a port or the value of a label. In a
+    cluster file, null means what it means to the API server, so the field is not set.
   - C([]) is a list without items, so it removes all entries of that list. There are exceptions. For C(cluster) and
     O(families) it means not set, and with C(nodeport_addresses=[]) all addresses accept connections to node ports.
   - An empty text as a list, and null as an item of a list, are errors.

@@ -5,14 +5,17 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 #: The keys and indexes that lead to a value.
 ValuePath = Sequence[Any]
-#: Two items of a list that differ in one of these fields are different entries.
-_IDENTITY = (("kind",), ("metadata", "namespace"), ("metadata", "name"), ("cidr",), ("external",), ("address",),
-             ("name",), ("addresses", 0))
+#: The first of these fields that has a value identifies an item of a list.
+_NAMING_FIELDS = (("spec", "cidr"), ("cidr",), ("metadata", "name"), ("external",), ("externalIP",), ("address",),
+                  ("ip",), ("name",), ("addresses", 0))
+#: A blank in one of these fields, or above it, hides which entry an item is.
+_IDENTIFYING_FIELDS = (*_NAMING_FIELDS, ("kind",), ("metadata", "namespace"))
 
 
 class Blank(NamedTuple):
@@ -20,7 +23,7 @@ class Blank(NamedTuple):
 
     #: What the user has typed, such as ``kube_nat_services__web[0].spec.ports``.
     name: str
-    #: Begins with the option.
+    #: Begins with the option. For an object of ``cluster``, its :func:`identity` follows.
     path: ValuePath
     is_null: bool
     #: It is one of several variables that add entries to the list of the option.
@@ -35,6 +38,11 @@ class Blank(NamedTuple):
     def is_nested(self) -> bool:
         """Whether it is inside the value of the option."""
         return len(self.path) > 1
+
+    @property
+    def is_in_cluster(self) -> bool:
+        """Whether it is inside an object of a cluster file that was made from a variable."""
+        return self.option == "cluster" and len(self.path) > 2
 
     def describe(self) -> str:
         """Return the beginning of a sentence about it."""
@@ -66,51 +74,84 @@ def leaves(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[tuple[Any, 
         yield path, value
 
 
-def put_back(value: Any, earlier: Any, path: ValuePath) -> Any:
-    """Return a value with what the earlier one has at a path. It is unchanged if that is blank or missing, too."""
-    if is_blank(earlier):
-        return value
-    if not path:
-        return earlier
-    key, rest = path[0], path[1:]
-    if isinstance(value, dict) and isinstance(earlier, dict) and key in earlier:
-        return {**value, key: put_back(value.get(key), earlier[key], rest)}
-    if isinstance(value, list) and isinstance(earlier, list) and isinstance(key, int) and key < len(value):
-        return _put_back_in_list(value, earlier, key, rest)
-    return value
+def identity(item: Any) -> str:
+    """Return what tells an item from the others of its list, such as ``Service shop/web``; empty if nothing does."""
+    if not isinstance(item, Mapping):
+        return "" if is_blank(item) else str(item)
+    field = next((field for field in _NAMING_FIELDS if _text_at(item, field)), None)
+    if field != ("metadata", "name"):
+        return _text_at(item, field) if field else ""
+    # Only these two kinds may be left out.
+    kind = item.get("kind") or ("Service" if "spec" in item else "EndpointSlice")
+    return f"{kind} {_text_at(item, ('metadata', 'namespace')) or 'default'}/{_text_at(item, field)}"
 
 
-def with_lost_items(items: Sequence[Any], earlier: Sequence[Any]) -> list[Any]:
-    """Return the items of a list, and the earlier ones that it no longer has in any form."""
-    identities = [identity for identity in map(_identity, items) if identity]
-    return [*items, *(item for item in earlier if item not in items and _identity(item) not in identities)]
+def put_back(value: Any, earlier: Any, blanks: Sequence[Blank], depth: int = 1) -> tuple[Any, list[Blank]]:
+    """Return a value with the earlier values in place of its blanks, and those blanks that had an earlier value.
+
+    ``depth``: how many keys of the blanks' paths lead to ``value``.
+    """
+    if earlier is None or value == earlier:
+        return value, []
+    if len(blanks[0].path) == depth:
+        return earlier, list(blanks)
+    by_key = defaultdict(list)
+    for blank in blanks:
+        by_key[blank.path[depth]].append(blank)
+    if isinstance(value, list) and isinstance(earlier, list):
+        return _put_back_in_list(value, earlier, by_key, depth + 1)
+    if not (isinstance(value, dict) and isinstance(earlier, dict)):
+        return value, []
+    if ("spec" in value) != ("spec" in earlier):
+        # A pool can be an object or a short form.
+        return earlier, list(blanks)
+    restored, lost = dict(value), []
+    for key in filter(earlier.__contains__, by_key):
+        restored[key], lost_below = put_back(value.get(key), earlier[key], by_key[key], depth + 1)
+        lost += lost_below
+    return restored, lost
 
 
-def _put_back_in_list(items: list[Any], earlier: list[Any], index: int, path: ValuePath) -> list[Any]:
-    item = items[index]
-    if not path:
-        lost = with_lost_items(items, earlier)[len(items):]
-        if not lost or sum(map(is_blank, items)) <= sum(map(is_blank, earlier)):
-            return items
-        # The position can matter, and the paths of other blanks must stay valid.
-        return [*items[:index], lost[0], *items[index + 1:], *lost[1:]]
-    if item in earlier:
-        return items
-    # Indexes change with each added entry, so the earlier form of the item is the most similar one.
-    identity, fields = _identity(item), dict(leaves(item))
-    forms = [form for form in earlier if _agree(identity, _identity(form)) and form not in items]
-    if not forms:
-        return items
-    form = max(forms, key=lambda form: sum(fields.get(place) == value for place, value in leaves(form)))
-    # A pool can be an object or a short form.
-    has_same_shape = isinstance(form, dict) and ("spec" in form) == ("spec" in item)
-    return [*items[:index], put_back(item, form, path) if has_same_shape else form, *items[index + 1:]]
+def lost_items(items: Sequence[Any], earlier: Sequence[Any]) -> list[Any]:
+    """Return the earlier items that a list no longer has in any form."""
+    identities = set(map(identity, items)) - {""}
+    unidentified = [item for item in items if not identity(item)]
+    return [item for item in earlier if identity(item) not in identities and item not in unidentified]
 
 
-def _identity(item: Any) -> dict[tuple[Any, ...], Any]:
-    fields = {("cidr",) if path == ("spec", "cidr") else path: value for path, value in leaves(item)}
-    return {path: fields[path] for path in _IDENTITY if not is_blank(fields.get(path))}
+def _put_back_in_list(items: list[Any], earlier: list[Any], by_key: Mapping[Any, list[Blank]],
+                      depth: int) -> tuple[list[Any], list[Blank]]:
+    """``by_key``: the blanks of each item, by its index or by its identity."""
+    earlier_forms, missing = dict(zip(_numbered_identities(earlier), earlier)), lost_items(items, earlier)
+    # An object has left a cluster file if a blank is in the field that selects it, such as the annotation of a Pod.
+    restored = [*items, *(item for item in missing if identity(item) in by_key)]
+    lost = [blank for item in restored[len(items):] for blank in by_key[identity(item)]]
+    for index, key in enumerate(_numbered_identities(items)):
+        blanks = by_key.get(index) or by_key.get(key[0], [])
+        hiding = [blank for blank in blanks
+                  if any(field[:len(blank.path) - depth] == tuple(blank.path[depth:]) for field in _IDENTIFYING_FIELDS)]
+        if blanks and key in earlier_forms:
+            restored[index], lost_below = put_back(items[index], earlier_forms[key], blanks, depth)
+            lost += lost_below
+        elif hiding and missing:
+            # It can be any of the missing items. The indexes of the other items must stay valid.
+            restored[index], *others = missing
+            restored, lost, missing = [*restored, *others], [*lost, *hiding], []
+    return restored, lost
 
 
-def _agree(identity: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
-    return all(other.get(path, value) == value for path, value in identity.items())
+def _numbered_identities(items: Sequence[Any]) -> Iterator[tuple[str, int]]:
+    """Yield the identity of each item, and how many items up to it have the same."""
+    counts: Counter[str] = Counter()
+    for name in map(identity, items):
+        counts[name] += 1
+        yield name, counts[name]
+
+
+def _text_at(value: Any, path: ValuePath) -> str:
+    try:
+        for key in path:
+            value = value[key]
+    except (LookupError, TypeError):
+        return ""
+    return "" if is_blank(value) else str(value)

@@ -12,7 +12,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..blanks import read_blanks
+from ..blanks import Blank, read_blanks
 from ..cluster.file import parse_items, read_file
 from ..cluster.lenient import mappings_among
 from ..reconcile.states import ModuleOptions
@@ -32,10 +32,14 @@ class LastInput(NamedTuple):
     params: Mapping[str, Any]
     #: The options and variables that were blank as a whole. None if that is unknown.
     blanks: Sequence[str] | None
+    #: A copy of its cluster file, if that can still be read.
+    cluster: str | None = None
 
-    def knows(self, option: str, inputs: Sequence[str]) -> bool:
-        """Return whether the value of an option is known, or at least its entries."""
-        return option in self.params or (option in inputs and inline_list(inputs) in self.params)
+    def knows(self, blank: Blank, inputs: Sequence[str]) -> bool:
+        """Return whether the value of a blank's option is known, or at least its entries."""
+        if blank.is_in_cluster:
+            return self.cluster is not None
+        return blank.option in self.params or (blank.option in inputs and inline_list(inputs) in self.params)
 
 
 def inline_list(inputs: Sequence[str]) -> str:
@@ -130,6 +134,12 @@ def other_readable_params(task: ModuleOptions, stored: Configuration) -> Mapping
         if params and _has_old_objects(task, params):
             return {} if task.cluster and params.get("cluster") == objects_of(task)["cluster"] else params
     return {}
+
+
+def readable_cluster(task: ModuleOptions, stored: Configuration) -> str | None:
+    """Return the path of the cluster file of the last run; None if it had none, or if the node has no copy."""
+    params = recorded_params(stored.module) or stored.params or {}
+    return params.get("cluster") if _has_old_objects(task, params) else None
 
 
 def _has_old_objects(task: ModuleOptions, params: Mapping[str, Any]) -> bool:

@@ -4,7 +4,8 @@
 """Stops a run in which a null or an empty text would remove an entry or lift a restriction.
 
 The desired state is computed twice: as the task says, and with the values that the last run had in place of the blanks.
-So only the effect of the blanks is judged, whatever else changes in the inventory or in the cluster.
+So only the effect of the blanks is judged, whatever else changes in the inventory or in the cluster. A limit
+is judged by its value, because it also applies to the objects of later runs.
 
 Each run that may write records its options in ``/run``. Without that record, as after a reboot or an upgrade, the
 last-applied configuration and the other records tell the values.
@@ -12,12 +13,12 @@ last-applied configuration and the other records tell the values.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
-from ..blanks import Blank, is_blank, leaves, put_back, read_blanks, with_lost_items
-from ..messages import first_names, one_line
+from ..blanks import Blank, is_blank, leaves, lost_items, put_back, read_blanks
+from ..messages import first_names, one_line, short_repr
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
@@ -27,11 +28,23 @@ from ..reconcile.origin import Origin
 from ..reconcile.states import ModuleOptions
 from .entry_records import read_record
 from .last_applied import Configuration
-from .last_input import LastInput, inline_list, read_last_input
+from .last_input import LastInput, inline_list, items_in, read_last_input, readable_cluster
 
 #: How many blanks are tried alone, to name the one that has the effect. Each try computes all rules.
 _MOST_TRIES = 5
 _SHARED_CHAINS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
+#: The limit that is a field of an object.
+_SOURCE_RANGES = "loadBalancerSourceRanges"
+
+
+class _RestoredInput(NamedTuple):
+    """The input of a task with the earlier values in place of some blanks."""
+
+    options: ModuleOptions
+    #: They replace the cluster file.
+    objects: Sequence[Any] | None
+    #: The blanks that had an earlier value.
+    lost: list[Blank]
 
 
 class BlankJudge:
@@ -46,20 +59,23 @@ class BlankJudge:
     def judge(self, stored: Configuration) -> None:
         """Raise ``ValueError`` if a blank takes something away. ``stored``: the last-applied configuration."""
         last = self._last_input(stored)
-        blanks = [blank for blank in read_blanks(self._task.blanks) if blank.name not in (last.blanks or ())]
-        lost = [blank for blank in blanks if self._put_back([blank], last) != self._task]
-        if lost:
-            lines = self._lines(self._detection)
-            if effect := self._effect(lost, last, lines):
-                for blank in lost[:_MOST_TRIES] if len(lost) > 1 else ():
-                    if own_effect := self._effect([blank], last, lines):
-                        raise self._refusal([blank], own_effect)
-                raise self._refusal(lost, effect)
+        blanks = [blank for blank in read_blanks(self._task.blanks) if blank.name not in (last.blanks or ())
+                  and not (blank.is_in_cluster and self._followed is not None)]
+        if lost := [blank for group in _groups(blanks) for blank in self._put_back(group, last).lost]:
+            self._judge_by_effect(lost, last)
         if self._task.state == "present":
-            self._judge_by_plan([blank for blank in blanks if not last.knows(blank.option, self._task.INPUTS)])
+            self._judge_by_plan([blank for blank in blanks if not last.knows(blank, self._task.INPUTS)])
+
+    def _judge_by_effect(self, lost: Sequence[Blank], last: LastInput) -> None:
+        lines = self._lines(self._detection)
+        if effect := self._effect(lost, last, lines):
+            for blank in lost[:_MOST_TRIES] if len(lost) > 1 else ():
+                if own_effect := self._effect([blank], last, lines):
+                    raise self._refusal([blank], own_effect)
+            raise self._refusal(lost, effect)
 
     def _last_input(self, stored: Configuration) -> LastInput:
-        recorded = read_last_input(self._module.name)
+        recorded = read_last_input(self._module.name)._replace(cluster=readable_cluster(self._task, stored))
         if recorded.params:
             return recorded
         params = {**(stored.params or read_record(self._module.name).get("params") or {}),
@@ -71,32 +87,46 @@ class BlankJudge:
         if self._task.cluster:
             # They do not tell whether another file is a newer export, or comes from another variable.
             params["cluster"] = None
-        return LastInput(params, recorded.blanks)
+        return recorded._replace(params=params)
 
-    def _put_back(self, blanks: Sequence[Blank], last: LastInput) -> ModuleOptions:
-        """Return the options of the task with the earlier values in place of these blanks."""
-        options = self._task
-        for blank in blanks:
+    def _put_back(self, blanks: Sequence[Blank], last: LastInput) -> _RestoredInput:
+        options, objects, lost = self._task, self._followed, []
+        for group in _groups(blanks):
+            before, blank = options, group[0]
             if blank.option == "exclusive":
                 if any(getattr(options, name) is not None for name in options.INPUTS):
                     options = options.from_params({**options.to_params(), "exclusive": False}, options.check_mode)
-            elif options.state == "present" and blank.option in options.table():
-                options = options.with_detected(_earlier_values(options, blank, last.params))
-        return options
+            elif options.state != "present" or blank.option not in options.table():
+                continue
+            elif not blank.is_in_cluster:
+                values, group = _earlier_values(options, group, last.params)
+                options = options.with_detected(values)
+            elif last.cluster and options.cluster:
+                current, earlier = (list(items_in({"cluster": path})) for path in (options.cluster, last.cluster))
+                objects, lost_in_objects = put_back(current, earlier, group)
+                lost += lost_in_objects
+            if options != before:
+                lost += group
+        return _RestoredInput(options, objects if options.cluster else None, lost)
 
     def _effect(self, blanks: Sequence[Blank], last: LastInput, lines: Counter[str]) -> str:
         """Return what the blanks take away; empty if nothing. ``lines``: the desired state of the task."""
-        options = self._put_back(blanks, last)
+        options, objects, _lost = self._put_back(blanks, last)
         try:
             context = RunContext(options, self._module.tables, self._context.node)
-            objects = self._followed if options.cluster else None
-            earlier_lines = self._lines(self._module.detect(options, context, self._earlier, objects))
+            earlier = self._module.detect(options, context, self._earlier, objects)
+            removed = self._lines(earlier) - lines
         except (NetfilterError, ValueError) as error:
             return f"may remove rules. The run cannot compare them with those for the earlier value: {error}"
-        if removed := earlier_lines - lines:
+        if removed:
             return f"would remove or change rules of this node, such as: {_example(removed)}"
-        if any(blank.option in options.LIMITS for blank in blanks) and (added := lines - earlier_lines):
-            return f"would lift a restriction of this node, and add: {_example(added)}"
+        for name in sorted({blank.option for blank in blanks}.intersection(options.LIMITS)):
+            limit = getattr(earlier.params, name)
+            if dict(leaves(limit)) != dict(leaves(getattr(self._detection.params, name))):
+                return f"would lift a restriction of this node, which was {short_repr(limit)}"
+        if any(_SOURCE_RANGES in blank.path for blank in blanks) and (
+                ranges := _source_ranges(options, objects) - _source_ranges(self._task, self._followed)):
+            return f"would lift a restriction of a Service, which had {_example(ranges)}"
         return ""
 
     def _lines(self, detection: Detection[ModuleOptions]) -> Counter[str]:
@@ -144,9 +174,19 @@ class BlankJudge:
         return ValueError(f"{blank.describe()}{others}. That {effect}. Nothing was written. {advice}")
 
 
-def _earlier_values(options: ModuleOptions, blank: Blank, params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the options that change if a blank gets its earlier value."""
-    option, inputs = blank.option, options.INPUTS
+def _groups(blanks: Sequence[Blank]) -> list[list[Blank]]:
+    """Return the blanks that are put back together: all those inside one option. Each other blank is alone."""
+    groups = defaultdict(list)
+    for blank in blanks:
+        groups[(blank.option, blank.is_in_cluster) if blank.is_nested else blank.name].append(blank)
+    return list(groups.values())
+
+
+def _earlier_values(options: ModuleOptions, group: list[Blank],
+                    params: Mapping[str, Any]) -> tuple[dict[str, Any], list[Blank]]:
+    """Return the options that change if a group of blanks gets its earlier values, and the blanks that have one."""
+    blank, inputs = group[0], options.INPUTS
+    option = blank.option
     value = options.to_params()[option]
     earlier: Any = params.get(option)
     if option in inputs and option != "cluster" and earlier is None and (blank.is_nested or option not in params):
@@ -154,14 +194,21 @@ def _earlier_values(options: ModuleOptions, blank: Blank, params: Mapping[str, A
         option, value = inline_list(inputs), None
         earlier = params.get(option)
     if is_blank(earlier):
-        return {}
+        return {}, []
     if value is None and option in inputs:
-        return {**dict.fromkeys((*inputs, "cluster_sha256")), option: earlier}
+        return {**dict.fromkeys((*inputs, "cluster_sha256")), option: earlier}, group
     if option == "cluster" and value != earlier:
-        return {"cluster": earlier, "cluster_sha256": None}
+        return {"cluster": earlier, "cluster_sha256": None}, group
     if blank.is_part and value is not None:
-        return {option: with_lost_items(value, earlier)}
-    return {option: put_back(value, earlier, blank.path[1:])}
+        return {option: [*value, *lost_items(value, earlier)]}, group
+    value, lost = put_back(value, earlier, group)
+    return {option: value} if lost else {}, lost
+
+
+def _source_ranges(options: ModuleOptions, objects: Sequence[Any] | None) -> Counter[str]:
+    """Return the networks that the load balancers admit. ``objects`` replace the cluster file."""
+    services = objects or (items_in({"cluster": options.cluster}) if options.cluster else options.to_params())
+    return Counter(text for path, text in leaves(services) if _SOURCE_RANGES in path and not is_blank(text))
 
 
 def _example(lines: Counter[str]) -> str:

@@ -31,7 +31,7 @@ ENTRY_LISTS = {
     "calico_nat_service_loop_block_pools": ("service_loop_block", "pools"),
     "calico_nat_host_ips_addresses": ("calico_host_ips", "addresses")}
 #: Objects in these lists may leave out their kind.
-_DEFAULT_KINDS = {"services": "Service", "endpoint_slices": "EndpointSlice"}
+DEFAULT_KINDS = {"services": "Service", "endpoint_slices": "EndpointSlice"}
 _CLUSTER_WIDE_KINDS = ("IPPool", "Node")
 
 
@@ -110,7 +110,7 @@ def _claims(option: str, entry: Any) -> Iterator[_Claim]:
         for item in entry["items"]:
             yield from _claims(option, item)
     elif isinstance(entry.get("metadata"), dict):
-        yield from _claims_of_object(str(entry.get("kind") or _DEFAULT_KINDS.get(option, "")), entry)
+        yield from _claims_of_object(str(entry.get("kind") or DEFAULT_KINDS.get(option, "")), entry)
     elif option == "mappings":
         yield _Claim(f"floating IP {_canonical(entry['external'])}", "internal", _canonical(entry["internal"]))
     elif option == "pools" and "cidr" in entry:

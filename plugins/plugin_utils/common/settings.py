@@ -22,7 +22,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
-from ...module_utils.blanks import Blank, is_blank
+from ...module_utils.blanks import Blank, is_blank, read_blanks
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.commands.rule_modules import mode_after
 from ...module_utils.kube_proxy.objects.cluster import ZONE_LABEL
@@ -218,6 +218,9 @@ def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Varia
     options = Options({**Options(dict(arguments), {}).given(module).values, **given.values}, given.variables)
     options.values.pop("exclusive", None)
     of_defaults = {name: arguments[name] for name in arguments.keys() - {"exclusive", *given.values}}
+    snapshot = variables.raw.get("fleet_snapshot") or {}
+    if "blanks" in snapshot and snapshot["sha256"] in str(options.values.get("cluster")):
+        blanks += read_blanks(snapshot["blanks"])
     _add_blanks(options, [*blanks, *_blanks_of_task(module, of_defaults)])
     if variables.get("fleet_removes"):
         options.values["remember"] = was_stored

@@ -7,14 +7,21 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import hashlib
 import importlib
+import ipaddress
 import json
+from pathlib import Path
 
 import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE_SUFFIX
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.blank_variables import blanks_in_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import compress, reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.role_defaults import ROLE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
     Variables,
@@ -27,7 +34,8 @@ from support.builders import endpoint_slice, service
 from support.fleet import Fleet
 from support.node import node as new_node
 
-KUBE = "kube_nat_chains"
+KUBE, OBJECTS = "kube_nat_chains", "nodenet_cluster_objects"
+CONFORMANCE = Path(__file__).parents[2] / "conformance"
 MAPPINGS, CIDRS, POOLS = ("calico_nat_floating_ip_mappings", "calico_nat_service_loop_block_cidrs",
                           "calico_nat_masq_pools")
 FIRST, SECOND = ({"external": f"198.51.100.{number}", "internal": f"10.244.1.{number}"} for number in (10, 11))
@@ -75,6 +83,7 @@ INVENTORIES = {
                 CIDRS: ["10.96.0.0/12"], POOLS: [{"cidr": "10.245.0.0/16", "masquerade": True}]},
     "cluster-nftables": {**LIMITS, "node_cluster": "cluster.json", "kube_nat_mode": "nftables", MAPPINGS: [FIRST],
                          "calico_nat_dataplane": "nftables", CIDRS: ["10.96.0.0/12"]},
+    "objects": {OBJECTS: [*CLUSTER, pod("web", "node1", *FIRST.values())], "calico_nat_host_ips": False},
     "suffixes": {"node_cluster": "cluster.json", "kube_nat_services": [WEB], "kube_nat_services__db": [DB],
                  "kube_nat_endpoint_slices__web": [WEB_SLICE], "kube_nat_endpoint_slices__db": [DB_SLICE],
                  "kube_nat_allowed_external_ips__web": ["203.0.113.0/24"], MAPPINGS: [FIRST],
@@ -96,11 +105,24 @@ class Role:
         own = {name: trust_as_template(value) if isinstance(value, str) else value for name, value in inventory.items()}
         if own.get("node_cluster"):
             own["node_cluster"] = str(self.folder / own["node_cluster"])
+        if OBJECTS in own:
+            own.update(self.snapshot(own.pop(OBJECTS)))
         values = {**self.base, **own}
         variables = Variables(values, Templar(None, variables=values))
         check_node_values(variables)
         return {module: task_options(module, {}, variables) for module in MODULE_ORDER
                 if is_switched_on(module, variables)}
+
+    def snapshot(self, objects):
+        """Return the variables that a playbook sets for the objects in ``nodenet_cluster_objects``."""
+        data = compress(OBJECTS, with_markers(reduce_objects(copy.deepcopy(objects)), kinds_read(objects)))
+        sha256 = hashlib.sha256(data).hexdigest()
+        path = self.folder / "state" / "cache" / f"{sha256}{CACHE_SUFFIX}"
+        for folder in (path.parent.parent, path.parent):
+            folder.mkdir(mode=0o700, exist_ok=True)
+        path.write_bytes(data)
+        blanks = [blank._asdict() for blank in blanks_in_cluster(OBJECTS, objects)]
+        return {"node_cluster": str(path), "fleet_snapshot": {"sha256": sha256, "blanks": blanks}}
 
     def run(self, module, options, check=False):
         plugin = importlib.import_module(f"ansible_collections.metal.nodenet.plugins.modules.{module}")
@@ -154,6 +176,12 @@ def replaced(value, path, blank):
     return changed
 
 
+def blanks_at(path):
+    """Return the blanks for a place. In Kubernetes, a label, an annotation and the name of a port may be empty."""
+    may_be_empty = path[-2:-1] in (("labels",), ("annotations",)) or (path[-1], *path[-3:-2]) == ("name", "ports")
+    return (None,) if may_be_empty else (None, "")
+
+
 def fault_of(role, before, inventory, variable):
     """Return what is wrong with the outcome of a case; empty if nothing is."""
     try:
@@ -173,18 +201,116 @@ def fault_of(role, before, inventory, variable):
 
 @pytest.mark.sampled(every=7)
 @pytest.mark.parametrize(("name", "variable"), [(name, variable) for name, inventory in INVENTORIES.items()
-                                                for variable in inventory])
+                                                for variable in inventory if variable != OBJECTS])
 def test_each_value_at_each_depth_can_be_lost(applied, name, variable):
     role, inventory = applied(name), INVENTORIES[name]
     before = role.options(inventory)
     faults = {f"{path} = {blank!r}": fault_of(role, before, replaced(inventory, path, blank), variable)
-              for path in places(inventory[variable], (variable,)) for blank in (None, "")}
+              for path in places(inventory[variable], (variable,)) for blank in blanks_at(path)}
     assert not any(faults.values()), "\n".join(f"{case}: {fault}" for case, fault in faults.items() if fault)
+
+
+@pytest.mark.parametrize("path", [
+    (0, "spec", "loadBalancerSourceRanges"), (0, "metadata", "namespace"), (0, "status"), (1, "endpoints"),
+    (1, "endpoints", 1, "conditions", "ready"), (1, "ports", 0, "name"), (2, "spec", "natOutgoing"),
+    (3, "spec", "floatingIPs"), (7, "metadata", "annotations")], ids=str)
+def test_a_value_in_the_cluster_objects_can_be_lost(applied, path):
+    role, inventory = applied("objects"), INVENTORIES["objects"]
+    assert not fault_of(role, role.options(inventory), replaced(inventory, (OBJECTS, *path), None), OBJECTS)
 
 
 @pytest.fixture
 def role(nft_node, tmp_path):
     return Role(nft_node, tmp_path)
+
+
+#: No limit has an effect on the first day: the Service has no forbidden address, no node port and no load balancer IP.
+FIRST_DAY = {**LIMITS, "kube_nat_localhost_nodeports": False, "node_calico_nat": False, "node_families": ["ipv4"],
+             "kube_nat_allowed_external_ips__more": ["203.0.114.0/24"], "kube_nat_endpoint_slices": [],
+             "kube_nat_services": [service(type="LoadBalancer", loadBalancerSourceRanges=["192.0.2.0/25"])]}
+
+
+def later_day(inventory):
+    """Return the inventory with a Service that each limit restricts."""
+    [early] = inventory["kube_nat_services"]
+    spec = {**early["spec"], "externalIPs": ["198.51.100.77", "203.0.114.7"],
+            "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}
+    return {**inventory, "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],
+            "kube_nat_services": [{**early, "spec": spec, "status": WEB["status"]}]}
+
+
+@pytest.mark.parametrize("is_rebooted", [False, True])
+def test_a_limit_that_is_lost_without_an_effect_still_applies_on_a_later_day(role, is_rebooted):
+    role.apply(later_day(FIRST_DAY))
+    expected = role.node.saves()
+    role.apply(FIRST_DAY)
+    if is_rebooted:
+        role.forget_runs("input", "explicit", "origins")
+    ranges = ("kube_nat_services", 0, "spec", "loadBalancerSourceRanges")
+    limits = [path for variable in (*LIMITS, "kube_nat_localhost_nodeports", "kube_nat_allowed_external_ips__more")
+              for path in places(FIRST_DAY[variable], (variable,))]
+    for path in (*limits, ranges, (*ranges, 0)):
+        lost = replaced(FIRST_DAY, path, "" if isinstance(path[-1], int) else None)
+        for inventory in (lost, later_day(lost)):
+            result = role.run(KUBE, role.options(inventory)[KUBE])
+            assert result.get("failed") and path[0].partition("__")[0] in result["msg"], (path, result["msg"])
+    role.apply(later_day(FIRST_DAY))
+    assert role.node.saves() == expected
+
+
+def test_a_null_for_a_limit_that_never_had_a_value_passes_after_a_reboot(role):
+    inventory = {"node_calico_nat": False, "kube_nat_services": [DB], "kube_nat_endpoint_slices": [DB_SLICE]}
+    role.apply(inventory)
+    role.forget_runs("input", "explicit", "origins")
+    role.apply({**inventory, **dict.fromkeys((*LIMITS, "kube_nat_feature_gates", "kube_nat_localhost_nodeports"))})
+
+
+def with_moved_pods(item):
+    def moved(address):
+        return str(ipaddress.ip_address(address) + 64)
+
+    if item.get("addressType") not in ("IPv4", "IPv6") or not item["endpoints"]:
+        return item
+    return {**item, "endpoints": [{**endpoint, "addresses": list(map(moved, endpoint["addresses"]))}
+                                  for endpoint in item["endpoints"]]}
+
+
+def in_variables(objects):
+    services, slices = ([item for item in objects if item["kind"] == kind] for kind in ("Service", "EndpointSlice"))
+    return {"kube_nat_services": services, "kube_nat_endpoint_slices": slices,
+            "node_labels": {"node-role.kubernetes.io/worker": ""}}
+
+
+EXPORTS = sorted(str(path.relative_to(CONFORMANCE)) for path in CONFORMANCE.glob("calico_clusters/*/cluster.json"))
+
+
+@pytest.mark.parametrize("export", [*EXPORTS, "cases/r011/cluster.json"])
+def test_an_export_of_the_api_server_has_no_blanks(export):
+    assert not list(blanks_in_cluster(OBJECTS, json.loads((CONFORMANCE / export).read_text())["items"]))
+
+
+@pytest.mark.parametrize("export", ["cases/r011/cluster.json", "calico_clusters/p04-admin-deny/cluster.json"])
+@pytest.mark.parametrize("as_inventory", [in_variables, lambda objects: {OBJECTS: objects}], ids=["inline", "objects"])
+def test_an_export_with_moved_pods_passes_with_and_without_a_record(role, export, as_inventory):
+    objects = json.loads((CONFORMANCE / export).read_text())["items"]
+    settings = {"node_calico_nat": False, "node_remember": False, "node_families": ["ipv4"]}
+    role.apply({**settings, **as_inventory(objects)})
+    before = role.node.saves()
+    role.apply({**settings, **as_inventory(list(map(with_moved_pods, objects)))})
+    assert role.node.saves() != before
+    role.forget_runs("input", "entries", "explicit", "origins")
+    role.apply({**settings, **as_inventory(objects)})
+
+
+def test_the_empty_name_of_a_port_is_a_value(role):
+    def inventory(name):
+        return {"node_calico_nat": False, "kube_nat_services": [replaced(DB, ("spec", "ports", 0, "name"), name or "")],
+                "kube_nat_endpoint_slices": [replaced(DB_SLICE, ("ports", 0, "name"), name)]}
+
+    role.apply(inventory("http"))
+    role.apply(inventory(""))
+    assert role.run(KUBE, role.options(inventory(None))[KUBE])["msg"].startswith(
+        "kube_nat_endpoint_slices[0].ports[0].name is null")
 
 
 def test_a_null_that_never_had_a_value_stops_no_removal(role):
@@ -275,6 +401,18 @@ def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     assert fleet.saves() == before
     fleet.role("node", **{**lost, f"{MAPPINGS}__web": []}).ok()
     assert SECOND["external"] not in fleet.saves()["node1"]["ipv4"]
+
+
+@pytest.mark.slow
+def test_plan_and_apply_judge_a_null_in_the_cluster_objects(tmp_path, nft_node):
+    fleet = Fleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, node_persistence=False,
+                  nodenet_commit_confirm=False, node_families=["ipv4"])
+    fleet.playbook("apply", **{OBJECTS: [WEB, WEB_SLICE]}).ok()
+    before = fleet.saves()
+    lost = [replaced(WEB, ("spec", "loadBalancerSourceRanges"), None), WEB_SLICE]
+    for playbook in ("plan", "apply"):
+        fleet.playbook(playbook, **{OBJECTS: lost}).failed(f"{OBJECTS}[0].spec.loadBalancerSourceRanges is null")
+    assert fleet.saves() == before
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
 
+from ..blank_variables import blanks_in_cluster
 from ..inner_action import load_action
 from ..settings import OF_NODE_CLUSTER, Variables, snapshot_options
 from ..templating import as_text
@@ -32,9 +33,13 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
     inner.preview = preview
     try:
-        return dict(inner.run(task_vars=variables.raw))
+        snapshot = dict(inner.run(task_vars=variables.raw))
     except AnsibleActionFail as error:
         raise AnsibleActionFail(options.name_variables(error.message)) from None
+    blanks = list(blanks_in_cluster(options.variables["objects"], arguments.get("objects") or ()))
+    if blanks and "sha256" in snapshot:
+        snapshot["blanks"] = [blank._asdict() for blank in blanks]
+    return snapshot
 
 
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],
