@@ -1,3 +1,5 @@
 ---
 minor_changes:
-  - General - The plugins no longer import from ``ansible._internal``, so a change of that package cannot stop them from loading.
+  - >-
+    General - The plugins no longer import from ``ansible._internal``, so a change of that package cannot stop them from
+    loading.
