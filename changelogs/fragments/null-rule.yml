@@ -9,5 +9,5 @@ bugfixes:
   - >-
     Modules - The time to judge nulls in inline objects grows linearly with the number of objects.
   - >-
-    Playbooks - ``plan`` and ``apply`` refuse a null in ``nodenet_cluster_objects`` that removes a rule or lifts a
+    Change windows - ``plan`` and ``apply`` refuse a null in ``nodenet_cluster_objects`` that removes a rule or lifts a
     limit, as they do for ``kube_nat_services``.

@@ -11,6 +11,7 @@ from .part import Part
 from .parts import (
     addresses,
     flows,
+    follower,
     health_checks,
     host,
     ipvs,
@@ -44,4 +45,5 @@ PARTS: tuple[Part[Any], ...] = (
     listeners.NODE_LISTENERS,
     listeners.POD_SOCKETS,
     health_checks.HEALTH_ANSWERS,
+    follower.FOLLOWER,
 )
