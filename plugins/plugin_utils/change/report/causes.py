@@ -20,7 +20,7 @@ from ....module_utils.trace.compare.traffic import LOSS
 from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
 from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult
-from ...common.report.traffic import Change, Traffic
+from ...common.report.traffic import Change, Outcome, Traffic
 from ..evidence import Outlook
 from .entries import EntryKind
 
@@ -176,9 +176,12 @@ class HostEdits:
         """
         if change.service or change.is_loss or not OF_SOURCES.issuperset(change.effects) or not self.traffic:
             return []
-        pods = _endpoint_addresses(change)
-        return list(dict.fromkeys(self._service_edit(other.service_name) for other in self.traffic.known_changes
-                                  if self._is_of_service(other) and pods & _endpoint_addresses(other)))
+        pods = _endpoint_addresses([*change.before, *change.after])
+        rows = [other for other in self.traffic.known_changes if self._is_of_service(other)]
+        had, has = ({self._service_edit(other.service_name) for other in rows
+                     if pods & _endpoint_addresses(getattr(other, side))} for side in ("before", "after"))
+        # A Service that keeps the pod is the cause only if none gains or loses it.
+        return sorted(had ^ has or had, key=lambda edit: edit.name)
 
     def _entry_edits(self, change: Change, name: str) -> list[Edit]:
         edits = self._entries.get(name, [])
@@ -229,8 +232,8 @@ def _present_names(services: Mapping[str, Any]) -> dict[str, str]:
             for known in (name, *(old for field, old, _new in fields if field == NAME))}
 
 
-def _endpoint_addresses(change: Change) -> set[str]:
-    endpoints = {outcome.endpoint for outcome in (*change.before, *change.after)} - {""}
+def _endpoint_addresses(outcomes: Sequence[Outcome]) -> set[str]:
+    endpoints = {outcome.endpoint for outcome in outcomes} - {""}
     return {endpoint.rpartition(":")[0].strip("[]") if "]" in endpoint or endpoint.count(":") == 1 else endpoint
             for endpoint in endpoints}
 

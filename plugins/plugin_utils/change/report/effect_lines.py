@@ -64,15 +64,16 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
         # The details of the report have the harmless new sources.
         without = [*without, *OF_SOURCES]
     rows = list(filter(_is_noticeable, rows))
-    lost = {(row.host, target) for row in rows if row.change.is_loss for target in _targets(row.change, names_services)}
+    used = {(row.host, target) for row in rows for target in _targets(row.change, names_services)
+            if row.change.is_loss or any(outcome.endpoint for outcome in row.change.after)}
     by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
         for text, names_clients in _phrases(row.change, without):
             has_clients = names_clients and row.change.source not in ("anywhere", "any")
             phrase = _Phrase(text, row.change.is_loss, _note(row), has_clients, bool(row.change.service))
             for target in _targets(row.change, names_services):
-                # Some clients of a removed frontend can have failed already.
-                if text != _REMOVED or (row.host, target) not in lost:
+                # Some clients of a removed frontend can have failed already, and a node port can end only on localhost.
+                if text != _REMOVED or (row.host, target) not in used:
                     by_phrase[phrase][target].append(row)
     lines = [line for phrase, by_target in by_phrase.items() for line in _lines(phrase, by_target, hosts)]
     return sorted(lines, key=lambda line: not line.is_loss)
