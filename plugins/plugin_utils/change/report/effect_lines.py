@@ -64,8 +64,7 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
         # The details of the report have the harmless new sources.
         without = [*without, *OF_SOURCES]
     rows = list(filter(_is_noticeable, rows))
-    used = {(row.host, target) for row in rows for target in _targets(row.change, names_services)
-            if row.change.is_loss or any(outcome.endpoint for outcome in row.change.after)}
+    used = {(row.host, target) for row in filter(_is_in_use, rows) for target in _targets(row.change, names_services)}
     by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
         for text, names_clients in _phrases(row.change, without):
@@ -77,6 +76,10 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
                     by_phrase[phrase][target].append(row)
     lines = [line for phrase, by_target in by_phrase.items() for line in _lines(phrase, by_target, hosts)]
     return sorted(lines, key=lambda line: not line.is_loss)
+
+
+def _is_in_use(row: CausedChange) -> bool:
+    return row.change.is_loss or any(outcome.endpoint for outcome in row.change.after)
 
 
 def _note(row: CausedChange) -> str:
