@@ -79,7 +79,8 @@ def endpoint_fields(old: Collection[str], new: Collection[str], old_ports: Colle
     counts = {(len(before), len(after)) for before, after in sides.values() if before or after}
     # A pod with two addresses counts once.
     if fields and len(counts) == 1:
-        yield (ENDPOINTS, *next(iter(fields.values())))
+        values, *_others = fields.values()
+        yield (ENDPOINTS, *values)
     else:
         yield from ((f"{family} {ENDPOINTS}", *values) for family, values in fields.items())
 
