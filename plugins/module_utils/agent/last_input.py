@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from ..blanks import Blank, read_blanks
 from ..cluster.file import parse_items, read_file
-from ..cluster.lenient import mappings_among
+from ..cluster.own_node import node_names
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import read_runtime_file, write_runtime_file
 from ..state_dir import CACHE, StateDir
@@ -118,14 +118,9 @@ def left_nodes(task: ModuleOptions, stored: Configuration) -> list[str]:
     old = other_readable_params(task, stored)
     if not (task.cluster and old.get("cluster")):
         return []
-    before = _node_names(old["cluster"])
-    after = _node_names(task.cluster) if before else set()
+    before = node_names(items_in(old))
+    after = node_names(items_in({"cluster": task.cluster})) if before else set()
     return sorted(before - after) if after else []
-
-
-def _node_names(path: str) -> set[str]:
-    nodes = [item for item in mappings_among(items_in({"cluster": path})) if item.get("kind") == "Node"]
-    return {str(metadata.get("name")) for metadata in mappings_among([node.get("metadata") for node in nodes])}
 
 
 def other_readable_params(task: ModuleOptions, stored: Configuration) -> Mapping[str, Any]:

@@ -36,7 +36,7 @@ def find_own_node(name: str, options: ModuleOptions, objects: Sequence[Any] | No
     if name in candidates:
         return OwnNode(name, True, objects)
     objects = cluster_objects(options, objects, warnings)
-    nodes = _node_names(objects or ())
+    nodes = node_names(objects or ())
     if not nodes or name in nodes:
         return OwnNode(name, True, objects)
     if len(candidates) > 1:
@@ -55,7 +55,7 @@ def own_node_name(name: str, options: ModuleOptions, objects: Sequence[Any] | No
         return name
 
 
-def _node_names(objects: Iterable[Any]) -> set[str]:
+def node_names(objects: Iterable[Any]) -> set[str]:
     """Return the names of the Nodes. The code that reads the objects reports invalid ones."""
     return {str(item["metadata"].get("name")) for item in objects
             if isinstance(item, dict) and item.get("kind") == "Node" and isinstance(item.get("metadata"), dict)}
