@@ -11,6 +11,7 @@
 #                ansible-playbook, in a container without network access. Then builds an execution environment, and
 #                runs the demo in it
 #   node         the oldest supported Python and iptables, those of Debian 11. Runs the scenario kube_nat
+#   readme       the README's "make demo" and "make test", with a clone of HEAD in a new Debian 13. See new_debian.sh
 #   sanity-2.N   the tests of "ansible-test sanity" of this ansible-core
 #
 # An ansible-core is supported if it has a file in tests/sanity.
@@ -19,7 +20,7 @@ set -euo pipefail
 
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 mapfile -t supported < <(printf '%s\n' "$top"/tests/sanity/ignore-*.txt | sed 's/.*ignore-//; s/.txt$//' | sort -V)
-all_steps=(short oldest libraries controller node "${supported[@]/#/sanity-}")
+all_steps=(short oldest libraries controller node readme "${supported[@]/#/sanity-}")
 if [ "${1:-}" = --list ]; then
     printf '%s\n' "${all_steps[@]}"
     exit 0
@@ -181,6 +182,14 @@ for step; do
         node)
             section "a node with Debian $node"
             NODENET_DEBIAN_RELEASE=$node "$top/tests/tools/molecule.sh" kube_nat
+            ;;
+        readme)
+            section "a new Debian $controller"
+            "$top/tests/tools/new_debian.sh" create "$controller"
+            for target in demo test; do
+                section "make $target on Debian $controller"
+                "$top/tests/tools/new_debian.sh" run make "$target"
+            done
             ;;
         sanity-*)
             section "ansible-test: all sanity tests of ansible-core ${step#sanity-}"
