@@ -8,7 +8,7 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.measurement import Measurement
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.targets import peers_in
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 
 
 def measured_audit(count, cut_off=(), small_mtu=(), names=(), detail="no reply in 2.5 s"):
@@ -22,6 +22,6 @@ def measured_audit(count, cut_off=(), small_mtu=(), names=(), detail="no reply i
             return Measurement(peer, "works", large="fails", large_detail="packets of 1500 bytes vanish")
         return Measurement(peer, "works", large="works")
 
-    return with_measurements(Audit(dict.fromkeys(nodes, Verdict("1.34", ()))), {node: {"node": node, "measured": {
+    return with_measurements(Audit(dict.fromkeys(nodes, HostFindings("1.34", ()))), {node: {"node": node, "measured": {
         "ipv4": [*(measure(node, peer)._asdict() for peer in peers_in(nodes, node, position)),
                  Measurement("", "works")._asdict()]}} for position, node in enumerate(nodes)})

@@ -214,7 +214,7 @@ class Rules:
         return [source, "-j MASQUERADE"] if hook == "POSTROUTING" else [source]
 
 
-class Traffic(NamedTuple):
+class PacketChoices(NamedTuple):
     """What random packets are made of."""
 
     version: int
@@ -240,17 +240,17 @@ class Traffic(NamedTuple):
         return Packet(pick.choice(senders), pick.choice(receivers), protocol, ports, interface)
 
 
-def traffic(version: int) -> Traffic:
+def traffic(version: int) -> PacketChoices:
     """Return traffic that matches random rules."""
-    return Traffic(version, _LOCAL[version], _REMOTE[version], _REMOTE[version])
+    return PacketChoices(version, _LOCAL[version], _REMOTE[version], _REMOTE[version])
 
 
-def traffic_for(pick: Random, version: int, rules: str) -> Traffic:
+def traffic_for(pick: Random, version: int, rules: str) -> PacketChoices:
     """Return traffic with the addresses and ports of the given rules, and two hosts of each network."""
     networks = [ip_network(text, strict=False) for text in sorted(set(_address(_comment.sub("", rules))))]
     found = [network[pick.randrange(min(network.num_addresses, 1 << 16))] for network in networks for _host in "12"]
     hosts = {str(one) for one in found if one.version == version and not (
         one.is_loopback or one.is_link_local or one.is_reserved or one.is_unspecified or one.is_multicast)}
     ports = {*_PORTS, *map(int, _port(rules))}
-    return Traffic(version, (*_LOCAL[version], _LOOPBACK[version]),
+    return PacketChoices(version, (*_LOCAL[version], _LOOPBACK[version]),
                    (*sorted(hosts.difference(_LOCAL[version])), *_REMOTE[version]), _PODS[version], sorted(ports))

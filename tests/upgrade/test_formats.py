@@ -56,7 +56,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import WORKLOAD_FIELDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data
 from support.builders import service
 from support.node import node
@@ -96,7 +96,7 @@ def current_formats(folder):
         for _run in range(2):
             one.module(services=[service()], endpoint_slices=[], state_dir=str(folder / "state/other"))
     stale = RULES_STALE.finding("stale", ["default/web"], module="kube_nat_chains")
-    audit = Audit({"node1": Verdict("1.36", (stale,))})
+    audit = Audit({"node1": HostFindings("1.36", (stale,))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     save_last_run(str(folder / ".nodenet"), "run-3", "node1")
     note_attempt(str(folder / ".nodenet"), ["node1"], FailedAttempt("apply", 1.5))

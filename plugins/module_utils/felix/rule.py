@@ -58,7 +58,7 @@ class Marked(NamedTuple):
     mark: Mark
 
 
-class Verdict(NamedTuple):
+class EndChain(NamedTuple):
     """Ends the chain: ``return``, ``drop`` or ``reject``."""
 
     name: str
@@ -93,9 +93,9 @@ class Snat(NamedTuple):
     random_fully: bool
 
 
-RETURN, DROP, REJECT = Verdict("return"), Verdict("drop"), Verdict("reject")
+RETURN, DROP, REJECT = EndChain("return"), EndChain("drop"), EndChain("reject")
 Match = Union[Address, InSet, Interface, Protocol, Established, Marked]
-Action = Union[Verdict, Call, SetMark, Dnat, Snat]
+Action = Union[EndChain, Call, SetMark, Dnat, Snat]
 
 
 class Rule(NamedTuple):

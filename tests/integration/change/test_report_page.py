@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_groups
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict, read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings, read_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.page import audit_page
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, expect, sync_playwright
@@ -164,7 +164,7 @@ def test_a_wide_diagram_fits_and_missing_is_not_green(show: OpenPage, results: P
 
 def test_a_cause_has_its_services_and_its_fix(show: OpenPage) -> None:
     cause = Finding("blocked", "broken", "", tuple(f"shop/app{n}" for n in range(12)), 300, SCRIPT, "Delete the rule")
-    found = Audit(dict.fromkeys(("a1", "a2"), Verdict("1.34", (cause,))))
+    found = Audit(dict.fromkeys(("a1", "a2"), HostFindings("1.34", (cause,))))
     page = show(render_page(audit_page(found, [], {})))
     for text in (SCRIPT, "a[1-2]", "shop/app7", "292 more", "Delete the rule"):
         expect(page.locator("#causes").get_by_text(text)).to_be_visible()

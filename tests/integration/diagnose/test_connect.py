@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.mea
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.builders import endpoint, endpoint_slice, service
 from support.playbooks import run_playbook, write_inventory
 from support.probes import explain_with_packets, survey
@@ -90,7 +90,7 @@ class Result:
     def __init__(self, cluster, nodes=None, **options):
         nodes = {name: cluster.nodes[name] for name in nodes or cluster.nodes}
         summaries, self.rounds = survey(cluster.items, nodes, **options)
-        self.findings = with_measurements(Audit(dict.fromkeys(nodes, Verdict("", ()))), summaries).findings
+        self.findings = with_measurements(Audit(dict.fromkeys(nodes, HostFindings("", ()))), summaries).findings
         self.measured = {(node, measured.peer or "dns", family): measured for node, summary in summaries.items()
                          for family, measured in measurements_in(summary)}
         self.alarms = {(finding.code, *hosts) for finding, hosts in self.findings.items() if finding.severity != NOTE}

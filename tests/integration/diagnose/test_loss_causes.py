@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.judge import fix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.builders import endpoint, endpoint_slice, service
 from support.pod_programs import ask
 from support.probes import run_pursuit, run_request, survey
@@ -40,7 +40,7 @@ def cluster(start_cluster):
 
 def broken(cluster):
     """Return evidence and fix of what the connections of ``verify`` find, by node."""
-    audit = with_measurements(Audit(dict.fromkeys(cluster.nodes, Verdict("", ()))),
+    audit = with_measurements(Audit(dict.fromkeys(cluster.nodes, HostFindings("", ()))),
                               survey(cluster.items, cluster.nodes)[0])
     texts = {host: "\n".join(f"{finding.evidence}. {finding.fix}" for finding in verdict.findings
                              if finding.severity == "broken") for host, verdict in audit.hosts.items()}

@@ -10,7 +10,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect import sample
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.pod_programs import ask, run_program
 from support.probes import survey
 from support.seen import everywhere
@@ -26,7 +26,7 @@ DENY = ("iptables -N cali-pi-a; iptables -I FORWARD -j cali-pi-a; "
 
 def alarms(cluster, **options):
     """Return severity, nodes and text of what the connections of ``verify`` find."""
-    audit = with_measurements(Audit(dict.fromkeys(cluster.nodes, Verdict("", ()))),
+    audit = with_measurements(Audit(dict.fromkeys(cluster.nodes, HostFindings("", ()))),
                               survey(cluster.items, cluster.nodes, **options)[0])
     return [(finding.severity, *hosts, f"{finding.evidence} {finding.subject}")
             for finding, hosts in audit.findings.items() if finding.severity != NOTE]

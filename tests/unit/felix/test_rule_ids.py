@@ -24,11 +24,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
     SOURCE,
     Address,
     Call,
+    EndChain,
     Interface,
     Protocol,
     Rule,
     SetMark,
-    Verdict,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import Mark
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
@@ -123,7 +123,7 @@ def test_ids_of_masquerade_rules(family: str, values: dict[str, Any], expected: 
         ("fd5f::/119", DROP, IPV6, "8u27XWm-oNgM46vc"),
     ],
 )
-def test_ids_of_blocked_ranges(cidr: str, target: Verdict, family: str, expected: str) -> None:
+def test_ids_of_blocked_ranges(cidr: str, target: EndChain, family: str, expected: str) -> None:
     rule = Rule((Address(DESTINATION, cidr, cidr),), target)
     assert felix_ids("cali-cidr-block", [syntax().felix_text(rule)]) == [expected]
     assert parse_network(cidr).family == family

@@ -20,6 +20,7 @@ from ..rule import (
     Address,
     Call,
     Dnat,
+    EndChain,
     Established,
     InSet,
     Interface,
@@ -30,7 +31,6 @@ from ..rule import (
     Rule,
     SetMark,
     Snat,
-    Verdict,
 )
 from ..shared_chains import METADATA_SERVER
 from ..syntax import Syntax
@@ -147,7 +147,7 @@ def _module_match(match: InSet | Marked | Established) -> str:
 def _target(action: Action, family: str) -> _Part:
     if isinstance(action, Call):
         return _jump(action.chain) if action.returns else _Part(f"--goto {action.chain}", f"-g {action.chain}")
-    if isinstance(action, Verdict):
+    if isinstance(action, EndChain):
         if action == REJECT:
             answer = "icmp-port-unreachable" if family == IPV4 else "icmp6-port-unreachable"
             return _jump("REJECT", f"REJECT --reject-with {answer}")

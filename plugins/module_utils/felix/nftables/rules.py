@@ -19,6 +19,7 @@ from ..rule import (
     Address,
     Call,
     Dnat,
+    EndChain,
     InSet,
     Interface,
     Marked,
@@ -28,7 +29,6 @@ from ..rule import (
     Rule,
     SetMark,
     Snat,
-    Verdict,
 )
 from ..shared_chains import METADATA_SERVER
 from ..syntax import Syntax
@@ -123,7 +123,7 @@ class NftablesSyntax(Syntax):
     def _action(self, action: Action, listed: bool) -> str:
         if isinstance(action, Call):
             return f"{'jump' if action.returns else 'goto'} {self.chain_name(action.chain)}"
-        if isinstance(action, Verdict):
+        if isinstance(action, EndChain):
             return action.name
         if isinstance(action, Dnat):
             return f"dnat to {listed_address(action.target) if listed else action.target}"

@@ -15,7 +15,7 @@ from ..model.assumptions import Assumption
 from ..model.limits import check_branches
 from ..model.packets import DESTINATION, DESTINATION_PORT, PROTOCOL, Branch, Step
 from ..model.ranges import ANY, members, single
-from ..model.rules import ACCEPT, DNAT, REJECT, UNKNOWN, Verdict
+from ..model.rules import ACCEPT, DNAT, REJECT, UNKNOWN, RuleVerdict
 from ..model.splits import in_field, split_all
 from ..model.values import address_number, network_ranges, protocol_number
 
@@ -50,17 +50,17 @@ class Balancer:
         return {address_number(split_port(target)[0]) for server in self.servers.values()
                 for target, text in server.real_servers.items() if weight_of(text)}
 
-    def balance(self, branch: Branch, hook: str) -> tuple[list[Verdict], list[Branch]]:
+    def balance(self, branch: Branch, hook: str) -> tuple[list[RuleVerdict], list[Branch]]:
         """Return the verdicts about packets to a virtual server, and the other packets."""
         if branch.request is not None:
             if branch.is_reply or not branch.request.by_ipvs:
                 return [], [branch]
             first = branch.request.packets
-            return [Verdict(ACCEPT, branch.restrict(DESTINATION, first.destination).restrict(
+            return [RuleVerdict(ACCEPT, branch.restrict(DESTINATION, first.destination).restrict(
                 DESTINATION_PORT, first.destination_port)._replace(by_ipvs=True))], []
         if (key := f"-f {branch.mark}{self._mark_suffix}") in self.servers:
             return list(self._schedule(branch, hook, key)), []
-        verdicts: list[Verdict] = []
+        verdicts: list[RuleVerdict] = []
         # Like kube-proxy's own rules, its servers make no difference between services for the observer.
         others = [branch._replace(observer=None)]
         addresses, keys = self._index
@@ -75,13 +75,13 @@ class Balancer:
             check_branches(len(verdicts) + len(others))
         return verdicts, [one._replace(observer=branch.observer) for one in others]
 
-    def _schedule(self, branch: Branch, hook: str, key: str) -> Iterator[Verdict]:
+    def _schedule(self, branch: Branch, hook: str, key: str) -> Iterator[RuleVerdict]:
         server = self.servers[key]
         step = Step(hook, IPVS_TABLE, " ".join(map(str, (split_key(key)[0], *key.split(" ")[1:]))), 1, "")
         weights = {target: 1 if server.scheduler == "rr" else weight_of(text)
                    for target, text in sorted(server.real_servers.items()) if weight_of(text)}
         if not weights:
-            yield Verdict(REJECT, branch.after(step._replace(rule="no real server with a weight", effect=REJECT)))
+            yield RuleVerdict(REJECT, branch.after(step._replace(rule="no real server with a weight", effect=REJECT)))
         total = sum(weights.values())
         for position, (target, weight) in enumerate(weights.items(), 1):
             text, (address, port) = server.real_servers[target], split_port(target)
@@ -93,7 +93,7 @@ class Balancer:
                 one = branch._replace(assumptions=(*branch.assumptions, (choice, True)))
             # With direct routing, tunnels, or without connection tracking, replies take ways that are not evaluated.
             if not text.startswith("-m") or not branch.is_tracked or branch.original:
-                yield Verdict(UNKNOWN, one.after(step._replace(effect=UNKNOWN)))
+                yield RuleVerdict(UNKNOWN, one.after(step._replace(effect=UNKNOWN)))
             else:
                 yield from translate_destination(one.after(step._replace(effect=DNAT))._replace(by_ipvs=True),
                                                  network_ranges(address), single(port) if port else ())

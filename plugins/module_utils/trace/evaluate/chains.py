@@ -25,7 +25,7 @@ from ..model.rules import (
     UNKNOWN,
     BaseChain,
     Rule,
-    Verdict,
+    RuleVerdict,
 )
 from .rule_set import RuleSet
 
@@ -47,26 +47,26 @@ class Walk:
         self._rules, self._all_steps, self._summaries = rules, all_steps, summaries
         self._comparisons = 0
 
-    def run(self, base: BaseChain, branch: Branch) -> list[Verdict]:
+    def run(self, base: BaseChain, branch: Branch) -> list[RuleVerdict]:
         """Return the verdicts about the packets. The policy of the chain applies to those that return."""
         policy = Step(base.name, base.table, base.name, 0, base.policy, effect=base.policy.upper())
-        verdicts = [one if one.name != RETURN else Verdict(policy.effect, one.branch.after(policy))
+        verdicts = [one if one.name != RETURN else RuleVerdict(policy.effect, one.branch.after(policy))
                     for one in self._enter(base, base.name, branch, 0)]
         return self._summaries.joined(verdicts) if self._summaries and len(verdicts) > 2 else verdicts
 
-    def _enter(self, base: BaseChain, chain: str, branch: Branch, depth: int) -> list[Verdict]:
+    def _enter(self, base: BaseChain, chain: str, branch: Branch, depth: int) -> list[RuleVerdict]:
         """Return the verdicts of a chain, ``RETURN`` for packets that reach its end."""
         if depth > _MAX_DEPTH:
             raise NetfilterError(f"table {base.table}: the chain {chain} leads back to itself")
         if branch.observer is None or not branch.observer.ignores(base.table, chain):
             return self._follow(base, chain, branch, depth)
-        return [Verdict(one.name, one.branch._replace(observer=branch.observer))
+        return [RuleVerdict(one.name, one.branch._replace(observer=branch.observer))
                 for one in self._follow(base, chain, branch._replace(observer=None), depth)]
 
-    def _follow(self, base: BaseChain, chain: str, entering: Branch, depth: int) -> list[Verdict]:
+    def _follow(self, base: BaseChain, chain: str, entering: Branch, depth: int) -> list[RuleVerdict]:
         table = self._rules.models[base.table]
         texts, active, next_position = table.chains[chain], [entering], 0
-        verdicts: list[Verdict] = []
+        verdicts: list[RuleVerdict] = []
         for position in table.candidates(chain, entering):
             if self._all_steps and position > next_position:
                 active = [one.after(Step(base.name, base.table, chain, next_position + 1, "", "another destination",
@@ -93,9 +93,10 @@ class Walk:
                 active = merged(waiting) if len(waiting) > len(active) else waiting
             if not active:
                 break
-        return verdicts + [Verdict(RETURN, branch) for branch in active]
+        return verdicts + [RuleVerdict(RETURN, branch) for branch in active]
 
-    def _send(self, base: BaseChain, rule: Rule, verdict: Verdict, depth: int, verdicts: list[Verdict]) -> list[Branch]:
+    def _send(self, base: BaseChain, rule: Rule, verdict: RuleVerdict, depth: int,
+              verdicts: list[RuleVerdict]) -> list[Branch]:
         """Return the packets that continue with the next rule, and add the verdicts about all others."""
         if verdict.name in (CONTINUE, NO_MATCH):
             return [verdict.branch]
@@ -110,7 +111,7 @@ class Walk:
         return [one.branch for one in found if one.name == returning]
 
 
-def _without_idle_assumptions(branch: Branch, verdicts: list[Verdict], all_steps: bool) -> list[Verdict]:
+def _without_idle_assumptions(branch: Branch, verdicts: list[RuleVerdict], all_steps: bool) -> list[RuleVerdict]:
     """Keep packets together if a rule leaves them as they are, whatever its unknown conditions say.
 
     With ``all_steps``, packets that match stay apart, because their steps differ.
@@ -123,7 +124,7 @@ def _without_idle_assumptions(branch: Branch, verdicts: list[Verdict], all_steps
     return verdicts
 
 
-def _recorded(verdict: Verdict, before: Branch, step: Step) -> Verdict:
+def _recorded(verdict: RuleVerdict, before: Branch, step: Step) -> RuleVerdict:
     after, text = verdict.branch, step.rule
     if verdict.name == NO_MATCH:
         return verdict._replace(branch=after.after(step._replace(mismatch=verdict.detail)))

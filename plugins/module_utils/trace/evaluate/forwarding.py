@@ -14,7 +14,7 @@ from ..model.host import Host
 from ..model.packets import DESTINATION, IN_INTERFACE, OUT_INTERFACE, SOURCE, Branch, Step
 from ..model.ranges import NO_INTERFACE, interface_names, intersect, only_interface, subtract, union
 from ..model.routing import MAIN_TABLE, NO_ROUTE, RECEIVED, UNICAST, Routing
-from ..model.rules import ACCEPT, DROP, UNKNOWN, Verdict
+from ..model.rules import ACCEPT, DROP, UNKNOWN, RuleVerdict
 from ..model.splits import assume, in_field, split_all
 from ..model.values import LOOPBACK, network_ranges
 
@@ -26,43 +26,44 @@ LACKS_ROUTE = "there is no route to the destination"
 _BRIDGES_ANYWAY = Assumption("it bridges translated packets although forwarding is off", "the version of the kernel")
 
 
-def dropped(branch: Branch, effect: str, reason: str) -> Verdict:
+def dropped(branch: Branch, effect: str, reason: str) -> RuleVerdict:
     """Return the verdict about packets that no rule has dropped."""
-    return Verdict(DROP, branch.after(Step("kernel", "", "", 0, reason, effect=effect)))
+    return RuleVerdict(DROP, branch.after(Step("kernel", "", "", 0, reason, effect=effect)))
 
 
-def not_evaluated(branch: Branch, subject: str) -> Verdict:
+def not_evaluated(branch: Branch, subject: str) -> RuleVerdict:
     """Return the verdict about packets that meet something else than a rule, whose effect is unknown."""
-    return Verdict(UNKNOWN, branch.after(Step("kernel", "", "", 0, f"{subject} is not evaluated", effect=UNKNOWN)))
+    return RuleVerdict(UNKNOWN, branch.after(Step("kernel", "", "", 0, f"{subject} is not evaluated", effect=UNKNOWN)))
 
 
-def arrive(host: Host, branch: Branch) -> Verdict:
+def arrive(host: Host, branch: Branch) -> RuleVerdict:
     """Return whether packets can come from their interface, and can be followed from there."""
     routing, name = host.routing, only_interface(branch.packets.in_interface)
     if routing is None or name is None or name not in routing.links:
-        return Verdict(ACCEPT, branch)
+        return RuleVerdict(ACCEPT, branch)
     if name in routing.stack.vrfs:
         return not_evaluated(branch, f"the VRF {routing.stack.vrfs[name]} of {name}")
-    return _on_dead_link(routing, branch, name) if routing.links[name].is_down else Verdict(ACCEPT, branch)
+    return _on_dead_link(routing, branch, name) if routing.links[name].is_down else RuleVerdict(ACCEPT, branch)
 
 
-def depart(host: Host, branch: Branch) -> list[Verdict]:
+def depart(host: Host, branch: Branch) -> list[RuleVerdict]:
     """Return whether packets can leave through the links of their route."""
     routing, names = host.routing, branch.route.interfaces if branch.route else ()
     dead = [name for name in names if name in routing.links and routing.links[name].is_down] if routing else []
     if routing is None or not dead:
-        return [Verdict(ACCEPT, branch)]
+        return [RuleVerdict(ACCEPT, branch)]
     if len(dead) == len(names):
         return [_on_dead_link(routing, branch, dead[0])]
     lost, passing = assume(Assumption(f"the kernel picks {' or '.join(dead)}", "the next hop"))(branch)
-    return list(filter(None, [lost and _on_dead_link(routing, lost, dead[0]), passing and Verdict(ACCEPT, passing)]))
+    return list(filter(None, [lost and _on_dead_link(routing, lost, dead[0]),
+                              passing and RuleVerdict(ACCEPT, passing)]))
 
 
-def _on_dead_link(routing: Routing, branch: Branch, name: str) -> Verdict:
+def _on_dead_link(routing: Routing, branch: Branch, name: str) -> RuleVerdict:
     return dropped(branch, LINK_DOWN, f"the link {name} is down" + (" (no carrier)" if routing.links[name].up else ""))
 
 
-def _on_unknown_route(routing: Routing, branch: Branch, route: Route) -> Verdict | None:
+def _on_unknown_route(routing: Routing, branch: Branch, route: Route) -> RuleVerdict | None:
     if route.others or route.selector:
         return not_evaluated(branch, f"`{' '.join(route.others) or route.selector}` of the route to {route.network}")
     if vrf := next((routing.stack.vrfs[name] for name in route.interfaces if name in routing.stack.vrfs), ""):
@@ -72,39 +73,39 @@ def _on_unknown_route(routing: Routing, branch: Branch, route: Route) -> Verdict
     return None
 
 
-def route_output(host: Host, branch: Branch) -> list[Verdict]:
+def route_output(host: Host, branch: Branch) -> list[RuleVerdict]:
     """Return the packets of a process with their routes, unless they have one."""
     if host.routing is None:
-        return [Verdict(ACCEPT, branch)]
+        return [RuleVerdict(ACCEPT, branch)]
     return [_on_unknown_route(host.routing, one, one.route or NO_ROUTE) or _without_route(one)
             or _with_loopback_address(host.routing, one, (one.route or NO_ROUTE).interfaces[0])
-            or Verdict(ACCEPT, one) for one in ([branch] if branch.route else host.routing.look_up(branch))]
+            or RuleVerdict(ACCEPT, one) for one in ([branch] if branch.route else host.routing.look_up(branch))]
 
 
-def route_input(host: Host, branch: Branch, by_bridge: bool = False) -> Iterator[Verdict]:
+def route_input(host: Host, branch: Branch, by_bridge: bool = False) -> Iterator[RuleVerdict]:
     """Yield arriving packets with their routes. ``by_bridge``: a bridge asks, because their destination is new."""
     routing, interface = host.routing, only_interface(branch.packets.in_interface)
     if routing is None:
-        yield Verdict(ACCEPT, branch)
+        yield RuleVerdict(ACCEPT, branch)
         return
     groups, others = branch.split(DESTINATION, subtract(host.received, host.local))
     if groups is not None:
-        yield Verdict(ACCEPT, groups._replace(route=Route(0, "", "broadcast", 0, ("lo",))))
+        yield RuleVerdict(ACCEPT, groups._replace(route=Route(0, "", "broadcast", 0, ("lo",))))
     for one in routing.look_up(others) if others else ():
         failure = (_with_loopback_address(routing, one._replace(route=None), interface)
                    or _without_forwarding(routing, one, interface)
                    or _on_unknown_route(routing, one, one.route or NO_ROUTE) or _without_route(one))
         if failure and by_bridge and stays_on_bridge(one) and _without_forwarding(routing, one, interface):
             passing, lost = assume(_BRIDGES_ANYWAY)(one) if host.family == IPV4 else (one, None)
-            yield from filter(None, [passing and Verdict(ACCEPT, passing),
+            yield from filter(None, [passing and RuleVerdict(ACCEPT, passing),
                                      lost and _without_forwarding(routing, lost, interface)])
         elif failure or host.family != IPV4 or interface is None:
-            yield failure or Verdict(ACCEPT, one)
+            yield failure or RuleVerdict(ACCEPT, one)
         else:
             yield from _check_source(host, routing, one, interface)
 
 
-def _without_route(branch: Branch) -> Verdict | None:
+def _without_route(branch: Branch) -> RuleVerdict | None:
     route = branch.route or NO_ROUTE
     if route.type in (UNICAST, *RECEIVED) and route.interfaces:
         return None
@@ -121,7 +122,7 @@ def unroutable_reason(route: Route) -> str:
     return f"the route is `{route.type} {route.network}{table}`"
 
 
-def _without_forwarding(routing: Routing, branch: Branch, interface: str | None) -> Verdict | None:
+def _without_forwarding(routing: Routing, branch: Branch, interface: str | None) -> RuleVerdict | None:
     route = branch.route or NO_ROUTE
     if route.type in RECEIVED:
         return None
@@ -134,7 +135,7 @@ def _without_forwarding(routing: Routing, branch: Branch, interface: str | None)
     return None if enabled else dropped(branch, FORWARDING, f"{name} is 0")
 
 
-def _with_loopback_address(routing: Routing, branch: Branch, interface: str | None) -> Verdict | None:
+def _with_loopback_address(routing: Routing, branch: Branch, interface: str | None) -> RuleVerdict | None:
     if (branch.route and branch.route.type in RECEIVED) or all(
             subtract(one, LOOPBACK[routing.family]) for one in (branch.packets.source, branch.packets.destination)):
         return None
@@ -144,14 +145,14 @@ def _with_loopback_address(routing: Routing, branch: Branch, interface: str | No
         branch, MARTIAN, "they have a loopback address, and net.ipv4.conf.all.route_localnet is 0")
 
 
-def _check_source(host: Host, routing: Routing, branch: Branch, interface: str) -> Iterator[Verdict]:
+def _check_source(host: Host, routing: Routing, branch: Branch, interface: str) -> Iterator[RuleVerdict]:
     own, other = branch.split(SOURCE, host.local)
     if own is not None:
-        yield Verdict(ACCEPT, own) if routing.sysctl(interface, "accept_local") else dropped(
+        yield RuleVerdict(ACCEPT, own) if routing.sysctl(interface, "accept_local") else dropped(
             own, MARTIAN, "their source is an address of this node, and net.ipv4.conf.all.accept_local is 0")
     mode, route = routing.sysctl(interface, "rp_filter"), branch.route or NO_ROUTE
     if other is None or not mode:
-        yield from [Verdict(ACCEPT, other)] if other else ()
+        yield from [RuleVerdict(ACCEPT, other)] if other else ()
         return
     leaving = NO_INTERFACE if route.type in RECEIVED else interface_names(route.interfaces[0])
     for back, one in routing.way_back(other, leaving, bool(routing.sysctl(interface, "src_valid_mark"))):
@@ -159,7 +160,7 @@ def _check_source(host: Host, routing: Routing, branch: Branch, interface: str) 
             yield not_evaluated(one, f"rp_filter with the route to {back.network}")
         # On an interface without an address, the loose mode is strict.
         elif back.type == UNICAST and (interface in back.interfaces or (mode != 1 and routing.networks(interface))):
-            yield Verdict(ACCEPT, one)
+            yield RuleVerdict(ACCEPT, one)
         else:
             yield dropped(one, REVERSE_PATH, f"rp_filter is {mode} on {interface}, and " + (
                 f"the route to their source uses {', '.join(back.interfaces)}" if back.type == UNICAST else
@@ -181,7 +182,7 @@ def stays_on_bridge(branch: Branch) -> bool:
     return route.type == UNICAST and route.interfaces == (only_interface(branch.packets.in_interface),)
 
 
-def on_ports(routing: Routing, branch: Branch, run: Callable[[Branch], list[Verdict]]) -> Iterator[Verdict]:
+def on_ports(routing: Routing, branch: Branch, run: Callable[[Branch], list[RuleVerdict]]) -> Iterator[RuleVerdict]:
     """Yield the verdicts of chains that see ports. The packets can use any port of their bridge."""
     sides = {side: word for side, word in ((IN_INTERFACE, "come from"), (OUT_INTERFACE, "go to"))
              if branch.packets[side] != NO_INTERFACE}
@@ -196,7 +197,7 @@ def on_ports(routing: Routing, branch: Branch, run: Callable[[Branch], list[Verd
                 port = Assumption(f"packets {word} {' or '.join(names) or 'another port'}", "the port of the bridge")
                 one = one._replace(assumptions=(*one.assumptions, (port, True)))
             one = one.restrict(side, branch.packets[side])
-        yield Verdict(verdict.name, one)
+        yield RuleVerdict(verdict.name, one)
 
 
 def bridge_bypass(routing: Routing, interface: str | None) -> str:

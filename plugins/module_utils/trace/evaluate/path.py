@@ -23,7 +23,7 @@ from ..model.ranges import (
     union,
 )
 from ..model.routing import RECEIVED, UNICAST, Routing
-from ..model.rules import ACCEPT, LATE_FORWARD, LATE_PREROUTING, Verdict
+from ..model.rules import ACCEPT, LATE_FORWARD, LATE_PREROUTING, RuleVerdict
 from ..model.splits import decided
 from .forwarding import (
     BRIDGE,
@@ -228,7 +228,7 @@ class NodePath:
             passing = self._accepted(each for one in passing for each in self._hooks.run(hook, one, translate))
         return passing
 
-    def _accepted(self, verdicts: Iterable[Verdict]) -> list[Branch]:
+    def _accepted(self, verdicts: Iterable[RuleVerdict]) -> list[Branch]:
         found = list(verdicts)
         self._ends += [End(one.name, one.branch) for one in found if one.name != ACCEPT]
         return [one.branch for one in found if one.name == ACCEPT]

@@ -18,7 +18,7 @@ from ..model.diagrams import ANSWERS, Diagrams, Node
 from ..model.limits import Budget, state_of
 from ..model.packets import DESTINATION, DESTINATION_PORT, ICMP_TYPE, PROTOCOL, SOURCE_PORT, Branch, Packets
 from ..model.ranges import ANY, only, only_interface, union
-from ..model.rules import CONTINUE, GOTO, JUMP, NO_MATCH, RETURN, Rule, RuleTable, Verdict
+from ..model.rules import CONTINUE, GOTO, JUMP, NO_MATCH, RETURN, Rule, RuleTable, RuleVerdict
 
 #: The packets for each verdict and new mark. None for a chain that must be evaluated rule by rule.
 _Summary = Optional[Mapping[tuple[str, int], Node]]
@@ -39,7 +39,7 @@ class Summaries:
         self.diagrams = Diagrams(budget)
         self._summaries: dict[tuple[RuleTable, str, Branch], _Summary] = {}
 
-    def verdicts(self, table: RuleTable, chain: str, branch: Branch) -> list[Verdict] | None:
+    def verdicts(self, table: RuleTable, chain: str, branch: Branch) -> list[RuleVerdict] | None:
         """Return the verdicts of a chain, ``RETURN`` for packets that reach its end. None if it has no summary."""
         if not _is_as_sent_or_constant(branch):
             return None
@@ -52,15 +52,15 @@ class Summaries:
             within = self.diagrams.multiply(branch.within or self.diagrams.one,
                                             self.diagrams.given(packets, branch.packets))
             if within is not self.diagrams.zero:
-                verdicts.append(Verdict(name, branch._replace(mark=mark, within=within)))
+                verdicts.append(RuleVerdict(name, branch._replace(mark=mark, within=within)))
         return verdicts
 
-    def joined(self, verdicts: Sequence[Verdict]) -> list[Verdict]:
+    def joined(self, verdicts: Sequence[RuleVerdict]) -> list[RuleVerdict]:
         """Join equal verdicts about untranslated packets that differ only in destination, protocol and ports.
 
         Each rule for a service leaves such fragments behind, and all later rules would be compared with each of them.
         """
-        groups: dict[object, list[Verdict]] = {}
+        groups: dict[object, list[RuleVerdict]] = {}
         for position, verdict in enumerate(verdicts):
             branch = verdict.branch
             others = branch._replace(packets=_without(branch.packets, _JOINED), within=None)

@@ -28,7 +28,7 @@ NAT_PRIORITIES = {"PREROUTING": -100, "OUTPUT": -100, "INPUT": 100, "POSTROUTING
 LATE_PREROUTING, LATE_FORWARD = "BRIDGE PREROUTING, after IP", "BRIDGE FORWARD, after IP"
 
 
-class Verdict(NamedTuple):
+class RuleVerdict(NamedTuple):
     """What a statement, a rule or a chain does with packets."""
 
     name: str
@@ -39,7 +39,7 @@ class Verdict(NamedTuple):
     elements: tuple[tuple[str, str], ...] = ()
 
 
-Statement = Callable[[Branch], Sequence[Verdict]]
+Statement = Callable[[Branch], Sequence[RuleVerdict]]
 
 
 class Condition(NamedTuple):
@@ -61,17 +61,17 @@ class Rule(NamedTuple):
     #: True if it has a condition on an interface.
     names_interface: bool = False
 
-    def run(self, branch: Branch) -> list[Verdict]:
+    def run(self, branch: Branch) -> list[RuleVerdict]:
         """Return the verdicts about the packets."""
         done = []
         for text, split in self.conditions:
             matching, other = split(branch)
             if other is not None:
-                done.append(Verdict(NO_MATCH, other, text))
+                done.append(RuleVerdict(NO_MATCH, other, text))
             if matching is None:
                 return done
             branch = matching
-        active = [Verdict(CONTINUE, branch)]
+        active = [RuleVerdict(CONTINUE, branch)]
         for statement in self.statements:
             found = [one._replace(elements=earlier.elements + one.elements) if earlier.elements else one
                      for earlier in active for one in statement(earlier.branch)]
@@ -131,7 +131,7 @@ class RuleTable(Protocol):
 
 def ending_with(verdict: str, chain: str = "") -> Statement:
     """Return a statement that has one verdict for all packets."""
-    return lambda branch: [Verdict(verdict, branch, chain)]
+    return lambda branch: [RuleVerdict(verdict, branch, chain)]
 
 
 def unreadable_rule(text: str) -> Rule:

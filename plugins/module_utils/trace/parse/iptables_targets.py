@@ -12,7 +12,19 @@ from ...netfilter.rules.meaning import Match
 from ..model.actions import ALL_BITS, masquerade, redirect, set_zone, translate_destination, translate_source, untrack
 from ..model.host import Host
 from ..model.packets import Branch
-from ..model.rules import ACCEPT, CONTINUE, DROP, GOTO, JUMP, REJECT, RETURN, UNKNOWN, Statement, Verdict, ending_with
+from ..model.rules import (
+    ACCEPT,
+    CONTINUE,
+    DROP,
+    GOTO,
+    JUMP,
+    REJECT,
+    RETURN,
+    UNKNOWN,
+    RuleVerdict,
+    Statement,
+    ending_with,
+)
 from ..model.values import address_and_port, number_range
 
 #: Targets that change neither the way of a packet nor anything that conditions depend on.
@@ -50,7 +62,7 @@ def _new_mark(options: _Options) -> Callable[[int], int]:
 
 def _mark(options: _Options, _host: Host) -> Statement:
     change = _new_mark(options)
-    return lambda branch: [Verdict(CONTINUE, branch._replace(mark=change(branch.mark)))]
+    return lambda branch: [RuleVerdict(CONTINUE, branch._replace(mark=change(branch.mark)))]
 
 
 def _connection_mark(options: _Options, _host: Host) -> Statement:
@@ -64,7 +76,7 @@ def _connection_mark(options: _Options, _host: Host) -> Statement:
             return branch._replace(mark=branch.mark & ~packet_mask ^ branch.connection_mark & connection_mask)
         return branch._replace(connection_mark=branch.connection_mark & ~connection_mask ^ branch.mark & packet_mask)
 
-    return lambda branch: [Verdict(CONTINUE, changed(branch) if branch.is_tracked else branch)]
+    return lambda branch: [RuleVerdict(CONTINUE, changed(branch) if branch.is_tracked else branch)]
 
 
 def _track(options: _Options, _host: Host) -> Statement:

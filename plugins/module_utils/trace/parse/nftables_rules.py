@@ -32,8 +32,8 @@ from ..model.rules import (
     UNKNOWN,
     Condition,
     Rule,
+    RuleVerdict,
     Statement,
-    Verdict,
     ending_with,
 )
 from ..model.splits import Split, always, assume, in_field, negate, never
@@ -190,14 +190,14 @@ class RuleParser:
         text = f"{fields} {'!= ' * negated}{name or values}"
         is_dynamic = bool(name) and name[1:] in self._sets and self._sets[name[1:]].is_dynamic
 
-        def run(branch: Branch) -> list[Verdict]:
+        def run(branch: Branch) -> list[RuleVerdict]:
             if is_dynamic and not build and (branch.any_history or _entry(name, fields, branch) in branch.recent):
                 found, rest = [("", branch)], [branch] * branch.any_history
             else:
                 found, rest = (lookup.find if build else lookup.contains)(branch)
             if negated:
                 found, rest = [("", one) for one in rest], [one for _element, one in found]
-            verdicts = [Verdict(NO_MATCH, one, text) for one in rest]
+            verdicts = [RuleVerdict(NO_MATCH, one, text) for one in rest]
             for element, part in found:
                 shown = ((values, f"{name} {{ {element_text(element, lookup.elements[element])} }}".lstrip()),
                          ) if element and part.steps is not None else ()
@@ -240,12 +240,12 @@ def _assignment(target: str, text: str) -> Statement:
     found = re.fullmatch(MARK_EXPRESSION, text)
     value = mark_value(*found.groups()) if found else mark_value("meta", f"& 0 | {text}")
 
-    def assign(branch: Branch) -> list[Verdict]:
+    def assign(branch: Branch) -> list[RuleVerdict]:
         if found and found[1] == "ct" and not branch.is_tracked:
-            return [Verdict(NO_MATCH, branch, text)]
+            return [RuleVerdict(NO_MATCH, branch, text)]
         if target == "meta mark set":
-            return [Verdict(CONTINUE, branch._replace(mark=value(branch)))]
-        return [Verdict(CONTINUE, branch._replace(connection_mark=value(branch)) if branch.is_tracked else branch)]
+            return [RuleVerdict(CONTINUE, branch._replace(mark=value(branch)))]
+        return [RuleVerdict(CONTINUE, branch._replace(connection_mark=value(branch)) if branch.is_tracked else branch)]
 
     return assign
 
@@ -261,9 +261,9 @@ def _set_update(text: str) -> Statement:
         return Rule((Condition(text, assume(text)),), ()).run
     fields = rest.strip("{ }").partition(" timeout ")[0]
 
-    def update(branch: Branch) -> list[Verdict]:
+    def update(branch: Branch) -> list[RuleVerdict]:
         entry = _entry(name, fields, branch)
         others = [one for one in branch.recent if one != entry]
-        return [Verdict(CONTINUE, branch._replace(recent=(*others, *[entry] * (action != "delete"))))]
+        return [RuleVerdict(CONTINUE, branch._replace(recent=(*others, *[entry] * (action != "delete"))))]
 
     return update

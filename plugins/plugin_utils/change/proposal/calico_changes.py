@@ -19,7 +19,7 @@ from ....module_utils.trace.model.values import network_ranges
 from ...common.cluster.known_pods import KnownPods
 from .field_changes import FieldChange, describe_fields, field_changes
 from .harmless import EVALUATED_FIELDS, is_harmless_field
-from .manifests import Edit
+from .manifests import ObjectEdit
 from .objects import ApiObject, spec_of
 from .other_kinds import TUNNEL_FIELDS
 from .remarks import Remark, RemarkLevel, unknown_remark
@@ -41,7 +41,7 @@ class CalicoChanges:
     def __init__(self, before: Sequence[Any], after: Sequence[Any]) -> None:
         self._before, self._after, self._pods = before, after, KnownPods(before)
 
-    def remarks(self, edit: Edit) -> Iterator[Remark]:
+    def remarks(self, edit: ObjectEdit) -> Iterator[Remark]:
         """Yield the remarks about one evaluated object."""
         changes = _open_fields(edit)
         if edit.key.kind == "IPPool":
@@ -58,7 +58,7 @@ class CalicoChanges:
         return [spec_of(pool)["cidr"] for pool in _of_kind(self._before, "IPPool") if _addresses(pool)
                 and not self._pools_over(pool) and self._has_pods(pool, _addresses(pool)) is False]
 
-    def _of_pool(self, edit: Edit, changes: list[FieldChange]) -> Iterator[Remark]:
+    def _of_pool(self, edit: ObjectEdit, changes: list[FieldChange]) -> Iterator[Remark]:
         of_tunnel = [change for change in changes if change.path.removeprefix("spec.") in TUNNEL_FIELDS]
         others = [change for change in changes if change not in of_tunnel]
         if edit.old is None:
@@ -73,7 +73,7 @@ class CalicoChanges:
             for remark in _unknown(edit, [*of_tunnel, *others], "routes between nodes change" if of_tunnel else ""):
                 yield remark._replace(lacks_input=loses_tunnel is None)
 
-    def _of_new_pool(self, edit: Edit) -> Iterator[Remark]:
+    def _of_new_pool(self, edit: ObjectEdit) -> Iterator[Remark]:
         spec = spec_of(edit.new)
         if "Workload" not in (spec.get("allowedUses") or ["Workload"]):
             return
@@ -86,7 +86,7 @@ class CalicoChanges:
             yield unknown_remark(edit.key, edit.file, f"created with {_tunnel(edit.new) or 'no tunnel'}",
                                  "no other pool has this encapsulation, so its pods may not reach other nodes")
 
-    def _of_deleted_pool(self, edit: Edit) -> Iterator[Remark]:
+    def _of_deleted_pool(self, edit: ObjectEdit) -> Iterator[Remark]:
         addresses, successors = _addresses(edit.old), self._pools_over(edit.old)
         uncovered = subtract(addresses, union(map(_addresses, successors)))
         has_pods = self._has_pods(edit.old, uncovered)
@@ -156,7 +156,7 @@ class CalicoChanges:
         return False if self._pods.are_all else None
 
 
-def _open_fields(edit: Edit) -> list[FieldChange]:
+def _open_fields(edit: ObjectEdit) -> list[FieldChange]:
     kind = edit.key.kind
     defaults = _POOL_DEFAULTS if kind == "IPPool" else {}
     changes = [change for change in field_changes(edit.old, edit.new)
@@ -167,7 +167,7 @@ def _open_fields(edit: Edit) -> list[FieldChange]:
     return [change for change in changes if not change.path.startswith(_OF_NEW_OBJECTS)]
 
 
-def _of_ranges(edit: Edit) -> Iterator[Remark]:
+def _of_ranges(edit: ObjectEdit) -> Iterator[Remark]:
     """Yield what happens to the service ranges of a BGPConfiguration, besides their blocks."""
     old, new = _service_ranges(edit.old), _service_ranges(edit.new)
     if new.fault and not old.fault:
@@ -186,11 +186,11 @@ def _service_ranges(item: ApiObject | None) -> ServiceRanges:
     return ServiceRanges([])
 
 
-def _loss(edit: Edit, text: str, warning: str) -> Remark:
+def _loss(edit: ObjectEdit, text: str, warning: str) -> Remark:
     return Remark(RemarkLevel.LOSS, text, warning, edit.key, edit.file)
 
 
-def _unknown(edit: Edit, changes: Sequence[FieldChange], reason: str = "") -> Iterator[Remark]:
+def _unknown(edit: ObjectEdit, changes: Sequence[FieldChange], reason: str = "") -> Iterator[Remark]:
     if changes:
         has_values = all(change.path.startswith("spec.") for change in changes)
         yield unknown_remark(edit.key, edit.file, describe_fields(changes, has_values), reason)

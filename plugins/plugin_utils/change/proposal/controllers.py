@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ...common.cluster.known_pods import KnownPods
 from .endpoints import pod_addresses
-from .manifests import Edit, Manifest
+from .manifests import Manifest, ObjectEdit
 from .mirroring import check_endpoints, is_endpoints, mirrored_slices
 from .new_pods import NewPods
 from .objects import ApiObject, ObjectKey, RejectedField, labels_of
@@ -27,7 +27,7 @@ from .workloads import WorkloadChange, WorkloadController
 class Effect(NamedTuple):
     """What the controllers have made of a Pod, a workload or an Endpoints object."""
 
-    edit: Edit
+    edit: ObjectEdit
     is_new: bool
     services: list[ObjectKey]
 
@@ -42,7 +42,7 @@ class Controllers:
         #: The pods of each edit that ``run`` has followed.
         self.pod_changes: list[PodChange] = []
 
-    def run(self, edits: Sequence[Edit], unchanged: Sequence[Manifest], applied: dict[ObjectKey, str],
+    def run(self, edits: Sequence[ObjectEdit], unchanged: Sequence[Manifest], applied: dict[ObjectKey, str],
             deleted: set[ObjectKey]) -> list[Effect]:
         """Return the effects of the edits that controllers act on. ``applied``: the file of each applied object.
 
@@ -70,25 +70,25 @@ class Controllers:
                 return PodChange(change.edit, pod, followed)
         return PodChange(change.edit, change.old.template, change.new.template) if change.old and change.new else None
 
-    def _of_pods(self, edits: Sequence[Edit]) -> Iterator[Effect]:
+    def _of_pods(self, edits: Sequence[ObjectEdit]) -> Iterator[Effect]:
         """Yield the effects of the manifests of Pods. One with floating IPs can be new in an input without Pods."""
         for edit in edits:
             if edit.is_evaluated and edit.key.kind == "Pod" and (edit.old or self.slices.has_pods(edit.key.namespace)):
                 yield Effect(edit, not edit.old, self.slices.services_of_pod(edit.key.namespace, edit.old, edit.new))
 
-    def _mirror(self, edits: Sequence[Edit], unchanged: Sequence[Manifest],
+    def _mirror(self, edits: Sequence[ObjectEdit], unchanged: Sequence[Manifest],
                 services: Iterable[ObjectKey]) -> Iterator[Effect]:
         """Mirror the changed Endpoints objects, and the unchanged ones of changed Services."""
         known = {manifest.key: manifest for manifest in unchanged if is_endpoints(manifest.body)}
         for key in services:
             if (manifest := known.get(key._replace(kind="Endpoints"))) and not self.slices.is_mirrored(key):
-                self._mirror_one(Edit(manifest.key, "v1", manifest.file, None, manifest.body))
+                self._mirror_one(ObjectEdit(manifest.key, "v1", manifest.file, None, manifest.body))
         for edit in sorted(edits, key=lambda edit: edit.new is not None):
             key = edit.key._replace(kind="Service")
             if is_endpoints(edit.new or edit.old) and self._mirror_one(edit):
                 yield Effect(edit, edit.old is None and key not in self._store.original("Service"), [key])
 
-    def _mirror_one(self, edit: Edit) -> bool:
+    def _mirror_one(self, edit: ObjectEdit) -> bool:
         """Return whether the object is valid. If neither manifest has subsets, another program writes them."""
         key = edit.key._replace(kind="Service")
         try:
@@ -123,7 +123,7 @@ class Controllers:
         return self.slices.services_of_pod(change.edit.key.namespace, change.old and change.old.template,
                                            change.new.template)
 
-    def _forget_unused_placeholders(self, edits: Sequence[Edit]) -> None:
+    def _forget_unused_placeholders(self, edits: Sequence[ObjectEdit]) -> None:
         """Forget the addresses of the new pods that are in no rule."""
         with_floating_ips = {edit.key for edit in edits if edit.is_evaluated}
         for key, pod in self._store.replaced.items():
@@ -135,13 +135,13 @@ class Controllers:
         return bool(self.slices.services_selecting(key.namespace, labels_of(pod)))
 
 
-def _edited_pods(edits: Sequence[Edit]) -> Iterator[PodChange]:
+def _edited_pods(edits: Sequence[ObjectEdit]) -> Iterator[PodChange]:
     for edit in edits:
         if edit.is_evaluated and edit.key.kind == "Pod" and edit.old and edit.new:
             yield PodChange(edit, edit.old, edit.new)
 
 
-def _edited_services(edits: Sequence[Edit]) -> Iterator[tuple[ObjectKey, str]]:
+def _edited_services(edits: Sequence[ObjectEdit]) -> Iterator[tuple[ObjectKey, str]]:
     """Yield each Service that is edited itself, or whose endpoints are, with the file."""
     for edit in edits:
         if is_endpoints(edit.new or edit.old) or (edit.is_evaluated and edit.key.kind == "Service"):

@@ -23,7 +23,7 @@ from .controllers import Controllers
 from .earlier_pods import EarlierPods
 from .endpoints import EndpointSource
 from .harmless import EVALUATED_FIELDS
-from .manifests import Edit, Manifests, valid_evaluated
+from .manifests import Manifests, ObjectEdit, valid_evaluated
 from .mirroring import check_endpoints, is_endpoints, mirrored_slices
 from .objects import ApiObject, ObjectKey, RejectedField, key_of, spec_of
 from .other_kinds import stored_object
@@ -64,7 +64,7 @@ class _Update:
         reserved = [value for manifest in (*manifests.base, *manifests.applied) if manifest.key.kind == "Service"
                     for value in claimed_values(manifest.body)]
         self._allocator = Allocator.of(self._store, items, reserved)
-        self._edits: list[Edit] = []
+        self._edits: list[ObjectEdit] = []
         self._missing: set[ObjectKey] = set()
         #: Whether something has shown that the objects are older than the base.
         self._is_old = False
@@ -91,7 +91,7 @@ class _Update:
         """Let the Pods and the slices follow the stored objects."""
         workloads = pods.edits()
         applied = list(dict.fromkeys(edit.key for edit in (*self._edits, *workloads)))
-        leftovers = [Edit(key, "v1", "", pod, None, is_evaluated=True) for key, pod in pods.leftovers().items()]
+        leftovers = [ObjectEdit(key, "v1", "", pod, None, is_evaluated=True) for key, pod in pods.leftovers().items()]
         self._store.replaced.update(dict.fromkeys(edit.key for edit in leftovers))
         self._controllers.run([*self._edits, *leftovers, *workloads],
                               [manifest for manifest in self._base if is_endpoints(manifest.body)],
@@ -117,7 +117,7 @@ class _Update:
         if live is None and key.kind == "Pod":
             stored = self._controllers.new_pods.running(key, stored, manifest.written)
         self._store.replaced[key] = stored
-        self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, stored, is_evaluated=True))
+        self._edits.append(ObjectEdit(key, manifest.body["apiVersion"], manifest.file, live, stored, is_evaluated=True))
         return True
 
     def _can_create(self, manifest: Manifest) -> bool:
@@ -158,7 +158,7 @@ class _Update:
         stored = stored_object(manifest, requested, live, [])
         return {**stored, "apiVersion": other.get("apiVersion") or manifest.body["apiVersion"]}
 
-    def _endpoints_edits(self) -> Iterator[Edit]:
+    def _endpoints_edits(self) -> Iterator[ObjectEdit]:
         """Yield the Endpoints objects whose copies differ."""
         slices = slices_by_service(self._store.original("EndpointSlice"))
         for manifest in self._base:
@@ -168,7 +168,7 @@ class _Update:
                     check_endpoints(manifest.body)
                     copies = mirrored_slices(key, self._store.get(key), manifest.body)
                     if copies and _targets(copies) != _targets(list(slices.get(key, {}).values())):
-                        yield Edit(manifest.key, "v1", manifest.file, None, manifest.body)
+                        yield ObjectEdit(manifest.key, "v1", manifest.file, None, manifest.body)
 
     def _without_taken_values(self, manifest: Manifest) -> Manifest:
         """Return a Service without the addresses and node ports that another one has. Either of them can be live."""

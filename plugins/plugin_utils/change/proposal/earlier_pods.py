@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ...common.cluster.known_pods import KnownPods
 from .base import HELM_HOOK, Manifest
-from .manifests import Edit
+from .manifests import ObjectEdit
 from .objects import ApiObject, ObjectKey, RejectedField, annotations_of, labels_of, spec_of
 from .ownership import Ownership, controller_of, has_owner_of_kind
 from .pod_index import PodIndex
@@ -63,14 +63,14 @@ class EarlierPods:
         """Whether the Pods show that the objects are older than the base."""
         return any(self._differs(running) for running in self._all())
 
-    def edits(self) -> list[Edit]:
+    def edits(self) -> list[ObjectEdit]:
         """Return what makes the Pods those of the base. Call this only if the objects are known to be older."""
         edits = []
         for running in self._all():
             key, file, body = running.manifest[:3]
             old_labels = self._old_labels(running)
             if self._differs(running) or old_labels.keys() - running.workload.labels.keys():
-                edits.append(Edit(key, body["apiVersion"], file, self._old_body(running, old_labels), body))
+                edits.append(ObjectEdit(key, body["apiVersion"], file, self._old_body(running, old_labels), body))
         return edits
 
     def leftovers(self) -> Pods:

@@ -27,8 +27,8 @@ from .remarks import Remark
 from .schemas import SCHEMAS, SHORT_NAME
 from .templates import can_have_pods
 
-__all__ = ["PROXY_CONFIG", "Edit", "Manifest", "Manifests", "edits_of_cluster", "evaluated_part", "read_manifests",
-           "valid_evaluated"]
+__all__ = ["PROXY_CONFIG", "Manifest", "Manifests", "ObjectEdit", "edits_of_cluster", "evaluated_part",
+           "read_manifests", "valid_evaluated"]
 
 PROXY_CONFIG = ObjectKey("ConfigMap", "kube-system", "kube-proxy")
 #: The other fields of these kinds can have secrets, and no rule depends on them.
@@ -40,7 +40,7 @@ _CLUSTER_SUFFIXES = ("Class", "WebhookConfiguration", "PersistentVolume", "HostE
                      "AdminNetworkPolicy")
 
 
-class Edit(NamedTuple):
+class ObjectEdit(NamedTuple):
     """A new, changed or deleted object of any kind. One that is not evaluated is unchecked, and can have secrets."""
 
     key: ObjectKey
@@ -66,7 +66,7 @@ class Manifests:
     applied: tuple[Manifest, ...]
     deleted: tuple[Manifest, ...]
     #: The objects that are not merged into those of the cluster.
-    others: tuple[Edit, ...] = field(repr=False)
+    others: tuple[ObjectEdit, ...] = field(repr=False)
     notes: tuple[str, ...]
     #: The objects of any kind that are equal in the base and the head. They are unchecked, and can have secrets.
     unchanged: tuple[Manifest, ...] = field(default=(), repr=False)
@@ -179,7 +179,7 @@ def _manifests_in(content: PathContent, default_namespace: str) -> list[Manifest
     return manifests
 
 
-def _split(manifests: Iterable[Manifest], is_deleted: bool) -> tuple[tuple[Manifest, ...], list[Edit]]:
+def _split(manifests: Iterable[Manifest], is_deleted: bool) -> tuple[tuple[Manifest, ...], list[ObjectEdit]]:
     """Return the checked manifests that are evaluated, and the others."""
     evaluated, others = [], []
     for manifest in manifests:
@@ -192,7 +192,7 @@ def _split(manifests: Iterable[Manifest], is_deleted: bool) -> tuple[tuple[Manif
             if not is_deleted or manifest.base is None:
                 raise manifest.error(rejection) from None
         old, new = (manifest.body, None) if is_deleted else (manifest.base, manifest.body)
-        others.append(Edit(manifest.key, manifest.body["apiVersion"], manifest.file, old, new))
+        others.append(ObjectEdit(manifest.key, manifest.body["apiVersion"], manifest.file, old, new))
     return tuple(evaluated), others
 
 
@@ -204,11 +204,11 @@ def valid_evaluated(manifests: Iterable[Manifest]) -> Iterator[Manifest]:
                 yield _checked(manifest, is_deleted=False)
 
 
-def edits_of_cluster(items: Iterable[Any]) -> Iterator[Edit]:
+def edits_of_cluster(items: Iterable[Any]) -> Iterator[ObjectEdit]:
     """Yield the objects of a cluster that no proposal evaluates, each as an edit that changes nothing."""
     for item in mappings_among(list(items)):
         if isinstance(item.get("kind"), str) and isinstance(item.get("apiVersion"), str) and not key_of(item):
-            yield Edit(_written_key(item, "default"), item["apiVersion"], "the cluster", item, item)
+            yield ObjectEdit(_written_key(item, "default"), item["apiVersion"], "the cluster", item, item)
 
 
 def evaluated_part(kind: str, item: ApiObject) -> ApiObject:

@@ -17,7 +17,7 @@ from ....module_utils.felix.detect.selector import selects
 from ....module_utils.messages import first_names, one_line
 from .endpoints import EndpointSource
 from .field_changes import describe_fields, field_changes
-from .manifests import Edit
+from .manifests import ObjectEdit
 from .objects import ApiObject, ObjectKey, labels_of, spec_of
 from .pod_index import PodIndex
 from .remarks import Remark, unknown_remark
@@ -36,7 +36,7 @@ _Port = tuple[Any, Any]
 class PodChange(NamedTuple):
     """A Pod or a template before and after an edit."""
 
-    edit: Edit
+    edit: ObjectEdit
     old: ApiObject
     new: ApiObject
 
@@ -52,12 +52,12 @@ class _Reference(NamedTuple):
     namespaces: Any
 
 
-def is_policy(edit: Edit) -> bool:
+def is_policy(edit: ObjectEdit) -> bool:
     """Return whether an object is a network policy of any engine."""
     return edit.key.kind.endswith("NetworkPolicy")
 
 
-def policy_remarks(objects: Sequence[Edit], changes: Sequence[PodChange], services: Mapping[ObjectKey, str],
+def policy_remarks(objects: Sequence[ObjectEdit], changes: Sequence[PodChange], services: Mapping[ObjectKey, str],
                    before: ObjectStore, after: ObjectStore) -> Iterator[Remark]:
     """Yield at most one remark for each change of pods, and for each Service that none of these remarks explains.
 

@@ -23,7 +23,7 @@ from .slice_controller import EXPORT_PODS
 from .sources import namespace_remarks
 from .store import ObjectStore, slices_by_service
 from .tools import Tool
-from .traffic import Traffic
+from .traffic import ServiceFrontends
 
 __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
 
@@ -73,7 +73,7 @@ def _hidden_by_base(items: list[Any], shown: Proposal, manifests: Manifests, too
 
     The export can be recent, as when somebody has scaled a workload up. These Services then still have clients.
     """
-    exported, of_base = Traffic(items), Traffic(shown.before)
+    exported, of_base = ServiceFrontends(items), ServiceFrontends(shown.before)
     emptied = {key for key in exported.store.original("Service")
                if not all(of_base.frontends(key).values()) and exported.lost_in(of_base, key)}
     if not emptied:
@@ -142,7 +142,7 @@ def _losses(proposal: Proposal, services: set[ObjectKey]) -> _Losses:
     """Return the lost frontends of those Services that have any."""
     if not services:
         return {}
-    before, after = Traffic(proposal.before), Traffic(proposal.after)
+    before, after = ServiceFrontends(proposal.before), ServiceFrontends(proposal.after)
     return {key: lost for key in sorted(services) if (lost := before.lost_in(after, key))}
 
 

@@ -20,7 +20,7 @@ from .apply import claimed_values, content_of, kept_fields, requested_objects
 from .controllers import Controllers
 from .endpoints import MANAGED_BY, SLICE_CONTROLLER
 from .hints import ZONE_LABEL
-from .manifests import Edit, Manifest, Manifests
+from .manifests import Manifest, Manifests, ObjectEdit
 from .objects import NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, annotations_of, is_calico_kind, labels_of
 from .other_kinds import stored_object
 from .policies import policy_remarks
@@ -30,7 +30,7 @@ from .services import stored_service
 from .sources import source_remarks
 from .store import ObjectStore, service_of
 from .tools import Tool
-from .traffic import Traffic
+from .traffic import ServiceFrontends
 from .unevaluated import open_remarks
 from .worst import ToolComparison, ToolRun, comparable
 
@@ -82,11 +82,11 @@ def apply_manifests(items: list[Any], manifests: Manifests, tools: Sequence[Tool
     proposal = first.run()
     if not first.disputed:
         return proposal
-    runs = {tools[0]: ToolRun(Traffic(proposal.before), Traffic(proposal.after), first.rejections)}
+    runs = {tools[0]: ToolRun(ServiceFrontends(proposal.before), ServiceFrontends(proposal.after), first.rejections)}
     for tool in tools[1:]:
         proposer = _Proposer(items, manifests, [tool, *tools], {})
         proposal = proposer.run()
-        runs[tool] = ToolRun(Traffic(proposal.before), Traffic(proposal.after), proposer.rejections)
+        runs[tool] = ToolRun(ServiceFrontends(proposal.before), ServiceFrontends(proposal.after), proposer.rejections)
     for key, manifest in first.disputed.items():
         if all(key in run.rejections for run in runs.values()):
             raise manifest.error(first.rejections[key], first.explanations(manifest))
@@ -150,7 +150,7 @@ class _Proposer:
         objects = referring_objects(self._items, self._manifests)
         if not objects:
             return []
-        old, new = Traffic(before), Traffic(after)
+        old, new = ServiceFrontends(before), ServiceFrontends(after)
         known = {*(edit.key for edit in objects), *(edit.key for edit in self._edits if edit.is_evaluated)}
         open_keys = {remark.key for remark in self._remarks if remark.level == RemarkLevel.UNKNOWN} - known
         files = {ObjectKey("Service", *name.split("/", 1)): change.file
@@ -196,7 +196,7 @@ class _Proposer:
                 self._controllers.slices.remove_slices(deleted, item)
             self._store.replaced[deleted] = None
             self._deleted.add(deleted)
-        self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, None, is_evaluated=True))
+        self._edits.append(ObjectEdit(key, manifest.body["apiVersion"], manifest.file, live, None, is_evaluated=True))
         services = [inner for inner in keys if inner.kind == "Service"] or self._services_of(key, live, None)
         self._record(manifest, ChangeAction.DELETED, services)
 
@@ -207,8 +207,8 @@ class _Proposer:
             self._notes.append(f"{key.title} is not among the cluster's objects, so its deletion changes nothing")
             self._record(manifest, ChangeAction.UNCHANGED, [])
         else:
-            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, manifest.base or manifest.body,
-                                    None))
+            self._edits.append(ObjectEdit(key, manifest.body["apiVersion"], manifest.file,
+                                          manifest.base or manifest.body, None))
 
     def _apply(self, manifest: Manifest) -> None:
         key, live = manifest.key, self._store.get(manifest.key)
@@ -220,7 +220,7 @@ class _Proposer:
         if live is None and not self._can_create(manifest):
             # A new Pod is a workload, of which the ports count, too.
             bodies = (None, manifest.written) if key.kind == "Pod" else (manifest.base, manifest.body)
-            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, *bodies))
+            self._edits.append(ObjectEdit(key, manifest.body["apiVersion"], manifest.file, *bodies))
             return
         if live is None and key.kind == "Pod":
             stored = self._controllers.new_pods.with_floating_ips(key, stored, manifest.written)
@@ -234,7 +234,8 @@ class _Proposer:
         if live and content_of(live) == content_of(stored):
             self._record(manifest, ChangeAction.UNCHANGED, [])
         else:
-            self._edits.append(Edit(key, manifest.body["apiVersion"], manifest.file, live, stored, is_evaluated=True))
+            self._edits.append(ObjectEdit(key, manifest.body["apiVersion"], manifest.file, live, stored,
+                                          is_evaluated=True))
             self._record(manifest, ChangeAction.CHANGED if live else ChangeAction.CREATED,
                          self._services_of(key, live, stored))
 

@@ -14,14 +14,14 @@ from typing import Any, NamedTuple
 from ....module_utils.cluster.label_selector import matches_labels
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ....module_utils.messages import first_names, one_line
-from .manifests import Edit, Manifests, edits_of_cluster
+from .manifests import Manifests, ObjectEdit, edits_of_cluster
 from .objects import ApiObject, ObjectKey, labels_of, spec_of
 from .policies import is_policy
 from .remarks import Remark, RemarkLevel, unknown_remark
 from .route_requests import Surroundings, backend_fault, request_remarks
 from .route_rules import ROUTING_KINDS, Backend
 from .templates import declared_ports
-from .traffic import Traffic
+from .traffic import ServiceFrontends
 
 _HTTPS = 443
 #: The kinds that name Services which the API server calls, with the path to that field in the spec.
@@ -38,7 +38,7 @@ _KINDS = {*ROUTING_KINDS, *_CALLERS, *_MONITORS}
 class _Call(NamedTuple):
     """A Service that the API server calls."""
 
-    edit: Edit
+    edit: ObjectEdit
     #: The kind, and the name of the webhook or the API.
     purpose: tuple[str, str]
     backend: Backend
@@ -46,11 +46,12 @@ class _Call(NamedTuple):
     is_optional: bool
 
 
-def referring_objects(items: list[Any], manifests: Manifests) -> list[Edit]:
+def referring_objects(items: list[Any], manifests: Manifests) -> list[ObjectEdit]:
     """Return the objects with references, and the policies. An unchanged one has the same ``old`` and ``new``."""
-    unchanged = [Edit(key, body["apiVersion"], file, body, body) for key, file, body, *_rest in manifests.unchanged]
+    unchanged = [ObjectEdit(key, body["apiVersion"], file, body, body)
+                 for key, file, body, *_rest in manifests.unchanged]
     deletions_first = sorted(manifests.others, key=lambda edit: edit.new is not None)
-    objects: dict[tuple[str, ObjectKey], Edit] = {}
+    objects: dict[tuple[str, ObjectKey], ObjectEdit] = {}
     for edit in (*edits_of_cluster(items), *unchanged, *deletions_first):
         if (edit.group, edit.key.kind) in _KINDS or is_policy(edit):
             known = objects.get((edit.group, edit.key), edit).old
@@ -60,8 +61,8 @@ def referring_objects(items: list[Any], manifests: Manifests) -> list[Edit]:
     return list(objects.values())
 
 
-def reference_remarks(objects: Sequence[Edit], manifests: Manifests, before: Traffic, after: Traffic,
-                      open_keys: Collection[ObjectKey]) -> Iterator[Remark]:
+def reference_remarks(objects: Sequence[ObjectEdit], manifests: Manifests, before: ServiceFrontends,
+                      after: ServiceFrontends, open_keys: Collection[ObjectKey]) -> Iterator[Remark]:
     """Yield the remarks about ``referring_objects``. ``open_keys``: the other objects whose change is not evaluated."""
     routing, callers, monitors = ([edit for edit in objects if (edit.group, edit.key.kind) in kinds]
                                   for kinds in (ROUTING_KINDS, _CALLERS, _MONITORS))
@@ -75,7 +76,7 @@ def reference_remarks(objects: Sequence[Edit], manifests: Manifests, before: Tra
     yield from _of_monitors(monitors, before, after)
 
 
-def _calls(edit: Edit, body: ApiObject | None) -> Iterator[_Call]:
+def _calls(edit: ObjectEdit, body: ApiObject | None) -> Iterator[_Call]:
     if path := _CALLERS[edit.group, edit.key.kind]:
         services = [(edit.key.name, value_at(spec_of(body), *path), False)]
     else:
@@ -88,7 +89,7 @@ def _calls(edit: Edit, body: ApiObject | None) -> Iterator[_Call]:
             yield _Call(edit, (edit.key.kind, name), backend, is_optional)
 
 
-def _of_calls(callers: Sequence[Edit], before: Traffic, after: Traffic,
+def _of_calls(callers: Sequence[ObjectEdit], before: ServiceFrontends, after: ServiceFrontends,
               open_namespaces: Collection[str]) -> Iterator[Remark]:
     old = [call for edit in callers for call in _calls(edit, edit.old)]
     worked = {call.backend for call in old if not backend_fault(call.backend, before)}
@@ -101,7 +102,7 @@ def _of_calls(callers: Sequence[Edit], before: Traffic, after: Traffic,
             yield from _of_call(call, after, open_namespaces)
 
 
-def _of_call(call: _Call, after: Traffic, open_namespaces: Collection[str]) -> Iterator[Remark]:
+def _of_call(call: _Call, after: ServiceFrontends, open_namespaces: Collection[str]) -> Iterator[Remark]:
     edit, service = call.edit, call.backend.service
     if fault := backend_fault(call.backend, after):
         level, warning = RemarkLevel.LOSS, f"requests through {edit.key.title} fail"
@@ -113,7 +114,7 @@ def _of_call(call: _Call, after: Traffic, open_namespaces: Collection[str]) -> I
                      (service.full_name,))
 
 
-def _of_monitors(monitors: Sequence[Edit], before: Traffic, after: Traffic) -> Iterator[Remark]:
+def _of_monitors(monitors: Sequence[ObjectEdit], before: ServiceFrontends, after: ServiceFrontends) -> Iterator[Remark]:
     """Yield the remarks. A deleted monitor counts only if a new one can be its replacement."""
     watched = {key for edit in monitors if edit.new for key in _selected(edit, edit.new, after)}
     has_new_monitor = any(edit.old is None for edit in monitors)
@@ -127,7 +128,8 @@ def _of_monitors(monitors: Sequence[Edit], before: Traffic, after: Traffic) -> I
             yield from _of_monitor(edit, before, after)
 
 
-def _unlabelled(monitor: Edit, before: Traffic, after: Traffic, watched: set[ObjectKey]) -> Iterator[ObjectKey]:
+def _unlabelled(monitor: ObjectEdit, before: ServiceFrontends, after: ServiceFrontends,
+                watched: set[ObjectKey]) -> Iterator[ObjectKey]:
     """Yield the Services that lose the labels of a monitor. A new one with the same selector replaces a deleted one."""
     if monitor.key.kind != "ServiceMonitor":
         return
@@ -140,7 +142,7 @@ def _unlabelled(monitor: Edit, before: Traffic, after: Traffic, watched: set[Obj
             yield from successors
 
 
-def _of_monitor(edit: Edit, before: Traffic, after: Traffic) -> Iterator[Remark]:
+def _of_monitor(edit: ObjectEdit, before: ServiceFrontends, after: ServiceFrontends) -> Iterator[Remark]:
     """Yield a remark if a port of a monitor has no target left, or loses one that still exists."""
     old, new = _targets(edit, edit.old, before), _targets(edit, edit.new, after)
     scraped = {key for keys in old.values() for key in keys}
@@ -152,7 +154,7 @@ def _of_monitor(edit: Edit, before: Traffic, after: Traffic) -> Iterator[Remark]
                          "their metrics are no longer collected", edit.key, edit.file)
 
 
-def _selected(monitor: Edit, body: ApiObject | None, traffic: Traffic) -> dict[ObjectKey, ApiObject]:
+def _selected(monitor: ObjectEdit, body: ApiObject | None, traffic: ServiceFrontends) -> dict[ObjectKey, ApiObject]:
     """Return the objects that the old or the new state of a monitor selects."""
     kind, _field = _MONITORS[monitor.group, monitor.key.kind]
     namespaces = mapping_in(spec_of(body), "namespaceSelector")
@@ -162,7 +164,7 @@ def _selected(monitor: Edit, body: ApiObject | None, traffic: Traffic) -> dict[O
             if matches_labels(mapping_in(spec_of(body), "selector"), labels_of(item))}
 
 
-def _targets(monitor: Edit, body: ApiObject | None, traffic: Traffic) -> dict[str, set[ObjectKey]]:
+def _targets(monitor: ObjectEdit, body: ApiObject | None, traffic: ServiceFrontends) -> dict[str, set[ObjectKey]]:
     """Return the objects that a monitor selects and that have a port, for each of its ports."""
     _kind, field = _MONITORS[monitor.group, monitor.key.kind]
     selected = _selected(monitor, body, traffic)

@@ -14,11 +14,11 @@ from typing import NamedTuple
 
 from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names, one_line
-from .manifests import Edit
+from .manifests import ObjectEdit
 from .objects import ApiObject, ObjectKey, spec_of
 from .remarks import Remark, RemarkLevel
 from .route_rules import Backend, Match, RouteRule, is_granted, rules_of
-from .traffic import Traffic
+from .traffic import ServiceFrontends
 
 _NO_GRANT = "has no ReferenceGrant for it"
 
@@ -55,7 +55,7 @@ class _Cause(NamedTuple):
         return cls(rule.edit.key, rule.edit.file, text, tuple(sorted(key.full_name for key in services)), is_certain)
 
 
-def backend_fault(backend: Backend, traffic: Traffic) -> str:
+def backend_fault(backend: Backend, traffic: ServiceFrontends) -> str:
     """Return why a backend cannot answer; empty if it can."""
     service = traffic.store.get(backend.service)
     if service is None:
@@ -72,7 +72,7 @@ def backend_fault(backend: Backend, traffic: Traffic) -> str:
     return ""
 
 
-def request_remarks(objects: Sequence[Edit], before: Traffic, after: Traffic,
+def request_remarks(objects: Sequence[ObjectEdit], before: ServiceFrontends, after: ServiceFrontends,
                     surroundings: Surroundings) -> Iterator[Remark]:
     """Yield one remark for each cause of failing requests. ``objects``: all that are of ``ROUTING_KINDS``."""
     old = _Routing([(edit, edit.old) for edit in objects], before, None)
@@ -96,7 +96,7 @@ def request_remarks(objects: Sequence[Edit], before: Traffic, after: Traffic,
 class _Routing:
     """The rules before or after a change, with the state of their backends."""
 
-    def __init__(self, bodies: Sequence[tuple[Edit, ApiObject | None]], traffic: Traffic,
+    def __init__(self, bodies: Sequence[tuple[ObjectEdit, ApiObject | None]], traffic: ServiceFrontends,
                  earlier: _Routing | None) -> None:
         self._traffic, self._earlier = traffic, earlier
         # A Gateway that only the head has can have existed outside of the input.

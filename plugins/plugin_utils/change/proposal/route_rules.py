@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ....module_utils.messages import one_line
-from .manifests import Edit
+from .manifests import ObjectEdit
 from .objects import ApiObject, ObjectKey, spec_of
 
 _GATEWAY_API = "gateway.networking.k8s.io"
@@ -70,7 +70,7 @@ class Match(NamedTuple):
 class RouteRule(NamedTuple):
     """Sends the requests for one host name and match to backends."""
 
-    edit: Edit
+    edit: ObjectEdit
     #: Empty for all host names. It can begin with ``*.``.
     host: str
     match: Match
@@ -98,7 +98,7 @@ class RouteRule(NamedTuple):
         return _includes(self.host, host)
 
 
-def rules_of(edit: Edit, body: ApiObject, gateways: Gateways) -> Iterator[RouteRule]:
+def rules_of(edit: ObjectEdit, body: ApiObject, gateways: Gateways) -> Iterator[RouteRule]:
     """Yield the rules in ``body``, which is the old or the new state of an object of ``ROUTING_KINDS``."""
     if edit.key.kind == "Ingress":
         yield from _of_ingress(edit, spec_of(body))
@@ -115,7 +115,7 @@ def is_granted(route: ObjectKey, service: ObjectKey, grant: ApiObject) -> bool:
                               and target.get("name") in (None, "", service.name) for target in targets)
 
 
-def _of_ingress(edit: Edit, spec: ApiObject) -> Iterator[RouteRule]:
+def _of_ingress(edit: ObjectEdit, spec: ApiObject) -> Iterator[RouteRule]:
     hosts = [""]
     for rule in mappings_among(spec.get("rules")):
         hosts.append(str(rule.get("host") or ""))
@@ -147,7 +147,7 @@ def _path_match(path_type: Any, value: Any) -> Match:
     return Match(literal.rstrip("/"), pattern=path if literal != path or path_type == "RegularExpression" else "")
 
 
-def _of_route(edit: Edit, spec: ApiObject, gateways: Gateways) -> Iterator[RouteRule]:
+def _of_route(edit: ObjectEdit, spec: ApiObject, gateways: Gateways) -> Iterator[RouteRule]:
     hosts = [str(host) for host in spec["hostnames"]] if isinstance(spec.get("hostnames"), list) else []
     places = dict.fromkeys(place for host in hosts or [""] for place in _places(edit.key, spec, host, gateways))
     for rule in filterfalse(_redirects_to_itself, mappings_among(spec.get("rules")) or [{}]):

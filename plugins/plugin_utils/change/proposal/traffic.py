@@ -17,7 +17,7 @@ from .store import ObjectStore, service_of
 TRAFFIC_POLICIES = ("internalTrafficPolicy", "externalTrafficPolicy")
 
 
-class Traffic:
+class ServiceFrontends:
     """The frontends of the Services among some objects."""
 
     def __init__(self, items: list[Any]) -> None:
@@ -53,7 +53,7 @@ class Traffic:
             frontends.update(dict.fromkeys(names, self.has_endpoints(key, port)))
         return frontends
 
-    def lost_in(self, after: Traffic, key: ObjectKey) -> frozenset[str]:
+    def lost_in(self, after: ServiceFrontends, key: ObjectKey) -> frozenset[str]:
         """Return the frontends of a Service that have endpoints only before a change, and the nodes that lose them."""
         new = after.frontends(key)
         served = {name for name, is_served in self.frontends(key).items() if is_served}

@@ -21,7 +21,7 @@ from .harmless import (
     network_api,
     network_component,
 )
-from .manifests import Edit
+from .manifests import ObjectEdit
 from .objects import ApiObject, labels_of, spec_of
 from .other_kinds import proxy_configuration
 from .remarks import Remark, unknown_remark
@@ -40,7 +40,7 @@ _EMPTY: tuple[object, ...] = (None, "", [], {})
 _NAMING_LABELS = ("app", "k8s-app", "app.kubernetes.io/name", "app.kubernetes.io/part-of")
 
 
-def open_remarks(edits: Iterable[Edit], before: Sequence[Any], after: Sequence[Any]) -> Iterator[Remark]:
+def open_remarks(edits: Iterable[ObjectEdit], before: Sequence[Any], after: Sequence[Any]) -> Iterator[Remark]:
     """Yield the remarks about changed objects. ``before``, ``after``: the objects of the cluster."""
     calico = CalicoChanges(before, after)
     for edit in edits:
@@ -54,7 +54,7 @@ def open_remarks(edits: Iterable[Edit], before: Sequence[Any], after: Sequence[A
             yield from _of_pods(edit)
 
 
-def _can_affect_traffic(edit: Edit) -> bool:
+def _can_affect_traffic(edit: ObjectEdit) -> bool:
     kind = f"{edit.group}/{edit.key.kind}"
     if is_monitoring_kind(kind) or (edit.is_evaluated and edit.key.kind == "EndpointSlice"):
         return False
@@ -69,12 +69,12 @@ def _can_affect_traffic(edit: Edit) -> bool:
     return not (edit.is_evaluated or is_harmless_kind(kind) or _has_pods(edit))
 
 
-def _has_pods(edit: Edit) -> bool:
+def _has_pods(edit: ObjectEdit) -> bool:
     """Return whether the object is a Pod or a workload. One that cannot be followed has a remark already."""
     return Workload.of(edit.new or edit.old) is not None
 
 
-def _component(edit: Edit) -> str:
+def _component(edit: ObjectEdit) -> str:
     """Return the network component that an object belongs to; empty if there is none."""
     labels = labels_of(edit.new or edit.old)
     names = " ".join([edit.key.name, edit.key.namespace, *(str(labels.get(key, "")) for key in _NAMING_LABELS)])
@@ -82,7 +82,7 @@ def _component(edit: Edit) -> str:
     return match[0] if match else ""
 
 
-def _of_whole(edit: Edit) -> Iterator[Remark]:
+def _of_whole(edit: ObjectEdit) -> Iterator[Remark]:
     """Yield a remark unless only harmless fields change."""
     if edit.old is None or edit.new is None:
         text = "applied" if edit.new else "deleted"
@@ -96,13 +96,13 @@ def _of_whole(edit: Edit) -> Iterator[Remark]:
     yield unknown_remark(edit.key, edit.file, text, reason)
 
 
-def _of_pods(edit: Edit) -> Iterator[Remark]:
+def _of_pods(edit: ObjectEdit) -> Iterator[Remark]:
     """Yield a remark about the open fields of a Pod or a pod template."""
     if fields := [change for change in field_changes(edit.old, edit.new) if is_open_pod_field(change.path)]:
         yield unknown_remark(edit.key, edit.file, describe_fields(fields, with_values=False))
 
 
-def _of_evaluated(edit: Edit) -> Iterator[Remark]:
+def _of_evaluated(edit: ObjectEdit) -> Iterator[Remark]:
     """Yield a remark about those fields of a Service, a Node or kube-proxy's ConfigMap that the rules do not show."""
     kind = edit.key.kind
     if edit.old is None:
@@ -121,7 +121,7 @@ def _of_evaluated(edit: Edit) -> Iterator[Remark]:
         yield unknown_remark(edit.key, edit.file, describe_fields(changes, has_values), reason)
 
 
-def _is_open(edit: Edit, change: FieldChange) -> bool:
+def _is_open(edit: ObjectEdit, change: FieldChange) -> bool:
     if is_harmless_field(change.path) or (change.old in _EMPTY and change.new in _EMPTY):
         return False
     if edit.key.kind == "Service":
@@ -132,7 +132,7 @@ def _is_open(edit: Edit, change: FieldChange) -> bool:
     return not EVALUATED_FIELDS[edit.key.kind](change.path)
 
 
-def _service_reason(edit: Edit) -> str:
+def _service_reason(edit: ObjectEdit) -> str:
     if _is_alias(edit.old):
         return "clients find this Service through DNS alone"
     return "its load balancer can change or withdraw its address" if _is_load_balancer(edit) else ""
@@ -142,7 +142,7 @@ def _is_alias(service: ApiObject | None) -> bool:
     return spec_of(service).get("type") == "ExternalName"
 
 
-def _is_load_balancer(edit: Edit) -> bool:
+def _is_load_balancer(edit: ObjectEdit) -> bool:
     return spec_of(edit.old).get("type") == "LoadBalancer" == spec_of(edit.new).get("type")
 
 

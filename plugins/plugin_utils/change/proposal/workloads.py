@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in
-from .manifests import Edit, Manifest
+from .manifests import Manifest, ObjectEdit
 from .new_pods import NewPods
 from .objects import ApiObject, ObjectKey, RejectedField, labels_of, spec_of
 from .ownership import Ownership, controller_of
@@ -26,7 +26,7 @@ from .templates import BUILT_IN, UnselectedTemplate, Workload, can_have_pods
 class WorkloadChange(NamedTuple):
     """A workload whose Pods have followed its manifest."""
 
-    edit: Edit
+    edit: ObjectEdit
     #: None if the base lacks it, or if there is no base.
     old: Workload | None
     #: None if it is deleted.
@@ -48,19 +48,19 @@ class WorkloadController:
         #: The nodes on which Pods have ended, by Service.
         self._vacated: dict[ObjectKey, set[str]] = defaultdict(set)
 
-    def follow(self, edits: Sequence[Edit], unchanged: Sequence[Manifest]) -> list[WorkloadChange]:
+    def follow(self, edits: Sequence[ObjectEdit], unchanged: Sequence[Manifest]) -> list[WorkloadChange]:
         """Return the changes of the workloads among the edits. Those that end pods come first, to make room."""
         for manifest in unchanged:
             self._bodies[0][manifest.key] = self._bodies[1][manifest.key] = manifest.body
         for edit in sorted(edits, key=lambda edit: edit.new is not None):
             self._bodies[0][edit.key], self._bodies[1][edit.key] = edit.old, edit.new
-        referring = [Edit(key, body["apiVersion"], file, body, body) for key, file, body, *_rest in unchanged
+        referring = [ObjectEdit(key, body["apiVersion"], file, body, body) for key, file, body, *_rest in unchanged
                      if self._workload(key, body, 0) != self._workload(key, body, 1)]
         ordered = sorted((*edits, *referring),
                          key=lambda edit: (edit.new is not None, spec_of(edit.new).get("replicas") != 0))
         return [change for edit in ordered if (change := self._follow(edit))]
 
-    def _follow(self, edit: Edit) -> WorkloadChange | None:
+    def _follow(self, edit: ObjectEdit) -> WorkloadChange | None:
         new = self._workload(edit.key, edit.new, 1)
         try:
             self._checked(new)
@@ -80,7 +80,7 @@ class WorkloadController:
             return None
         return self._follow_workload(edit, old, new)
 
-    def _follow_workload(self, edit: Edit, old: Workload | None, new: Workload | None) -> WorkloadChange | None:
+    def _follow_workload(self, edit: ObjectEdit, old: Workload | None, new: Workload | None) -> WorkloadChange | None:
         workload = new or old
         if workload and workload.is_job:
             return WorkloadChange(edit, old, new, {}, [])
@@ -95,7 +95,7 @@ class WorkloadController:
                 self._unknown(edit, f"it is unknown whether it owns {stray.title}")
         return self._replace_pods(edit, old, new, pods)
 
-    def _replace_pods(self, edit: Edit, old: Workload | None, new: Workload | None, pods: Pods) -> WorkloadChange:
+    def _replace_pods(self, edit: ObjectEdit, old: Workload | None, new: Workload | None, pods: Pods) -> WorkloadChange:
         result: Pods = {}
         if new is None:
             self._deleted.add(edit.key)
@@ -151,14 +151,14 @@ class WorkloadController:
         services = self._slices.services_selecting(namespace, workload.labels)
         return {node for service in services for node in self._vacated[service]}
 
-    def _rejected(self, edit: Edit, labels: dict[str, str]) -> None:
+    def _rejected(self, edit: ObjectEdit, labels: dict[str, str]) -> None:
         services = tuple(key.full_name for key in self._slices.services_selecting(edit.key.namespace, labels))
         self._remarks.append(Remark(
             RemarkLevel.WARNING, "its template does not match spec.selector",
             f"the API server rejects {edit.key.title}, because its selector does not match its template. No pod gets "
             "the new template", edit.key, edit.file, services))
 
-    def _unknown(self, edit: Edit, text: str, advice: str = "", lacks_input: bool = False) -> None:
+    def _unknown(self, edit: ObjectEdit, text: str, advice: str = "", lacks_input: bool = False) -> None:
         self._remarks.append(Remark(RemarkLevel.UNKNOWN, text, f"the endpoints of its Services are unknown{advice}",
                                     edit.key, edit.file, lacks_input=lacks_input))
 

@@ -17,7 +17,7 @@ from .objects import ApiObject, ObjectKey, RejectedField, spec_of
 from .remarks import Remark, RemarkLevel
 from .services import with_defaults
 from .tools import Tool, tool_names
-from .traffic import Traffic
+from .traffic import ServiceFrontends
 
 _DEPENDS = "the result depends on the tool"
 
@@ -25,8 +25,8 @@ _DEPENDS = "the result depends on the tool"
 class ToolRun(NamedTuple):
     """The cluster before and after one tool has applied all manifests."""
 
-    before: Traffic
-    after: Traffic
+    before: ServiceFrontends
+    after: ServiceFrontends
     #: These objects stay as they are.
     rejections: Mapping[ObjectKey, RejectedField]
 

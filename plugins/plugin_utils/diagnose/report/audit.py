@@ -55,7 +55,7 @@ _INDENT = " " * 14
 _MAX_NAMES = 6
 
 
-class Verdict(NamedTuple):
+class HostFindings(NamedTuple):
     """What was found on a host. Hosts with equal values share a line of the table."""
 
     #: Version of kube-proxy; empty if it was not detected.
@@ -95,7 +95,7 @@ class Verdict(NamedTuple):
             return []
         return [f"{verdict}: the rules of {', '.join(names[verdict])}" for verdict in _VERDICTS if verdict in names]
 
-    def rewritten(self, rewrite: Rewrite) -> Verdict:
+    def rewritten(self, rewrite: Rewrite) -> HostFindings:
         """Return the verdict with other texts."""
         return self._replace(findings=tuple(
             finding._replace(evidence=rewrite(finding.evidence), fix=rewrite(finding.fix),
@@ -111,19 +111,19 @@ class Verdict(NamedTuple):
 class Audit(NamedTuple):
     """The findings of all hosts."""
 
-    hosts: Mapping[str, Verdict]
+    hosts: Mapping[str, HostFindings]
     #: By host, for those that have returned one.
     summaries: Mapping[str, Summary] = {}
 
     @property
-    def groups(self) -> dict[Verdict, list[str]]:
+    def groups(self) -> dict[HostFindings, list[str]]:
         """Hosts by their findings other than warnings and notes."""
-        groups: dict[Verdict, list[str]] = {}
+        groups: dict[HostFindings, list[str]] = {}
         for host, (version, findings, parts) in self.hosts.items():
-            key = Verdict(version, tuple(cause_key(one) if one.severity == BROKEN else one for one in findings
-                                         if one.severity not in (WARNING, NOTE)), parts)
+            key = HostFindings(version, tuple(cause_key(one) if one.severity == BROKEN else one for one in findings
+                                              if one.severity not in (WARNING, NOTE)), parts)
             groups.setdefault(key, []).append(host)
-        groups = merge_alike(groups, Verdict.rewritten, self._names_of)
+        groups = merge_alike(groups, HostFindings.rewritten, self._names_of)
         order = list(_VERDICTS)
         return dict(sorted(groups.items(), key=lambda one: (order.index(one[0].verdict), -len(one[1]), one[1][0])))
 
@@ -187,7 +187,7 @@ def hosts_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> dict[Finding, 
 
 def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], now: datetime) -> Audit:
     """Read the results ``<results>/<host>/<module>.json`` of all hosts. Raises ``ReportError``."""
-    verdicts: dict[str, Verdict] = {}
+    verdicts: dict[str, HostFindings] = {}
     summaries: dict[str, Summary] = {}
     for host in hosts:
         modules = read_host(results / host, now)
@@ -211,7 +211,7 @@ def with_findings(audit: Audit, by_host: Mapping[str, Iterable[Finding]]) -> Aud
         for host, findings in by_host.items()}})
 
 
-def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:
+def _verdict(modules: Sequence[ModuleResult], error: str) -> HostFindings:
     findings = [one for module in modules for one in module.findings]
     if error or not modules:
         findings.insert(0, RUN_FAILED.finding(error) if error else NO_RESULT.finding("no module recorded a result"))
@@ -219,8 +219,9 @@ def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:
     shared = Counter(one._replace(module="") for one in findings if one.severity in (ERROR, UNKNOWN, WARNING))
     findings = [one._replace(module="") if shared[one._replace(module="")] > 1 else one for one in findings]
     parts = tuple((module.name, _outcome(module)) for module in modules)
-    return Verdict(next((module.version for module in modules if module.version), ""),
-                   in_order(dict.fromkeys(findings)), parts if any(outcome != OK for _name, outcome in parts) else ())
+    return HostFindings(next((module.version for module in modules if module.version), ""),
+                        in_order(dict.fromkeys(findings)),
+                        parts if any(outcome != OK for _name, outcome in parts) else ())
 
 
 def _outcome(module: ModuleResult) -> str:

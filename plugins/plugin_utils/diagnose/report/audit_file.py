@@ -19,7 +19,7 @@ from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import AUDIT_REPORT
 from ...common.report.results import NO_RESULT
 from ..across.all_checks import findings_across
-from .audit import Audit, Verdict, format_summary, hosts_by_finding, in_order, with_blame, with_findings
+from .audit import Audit, HostFindings, format_summary, hosts_by_finding, in_order, with_blame, with_findings
 from .matrix import matrix_of
 
 
@@ -66,7 +66,7 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
     ``parts``: paths of verify.json files, and values of :func:`slice_stats`. The newest result of a host counts.
     ``hosts``: those that must have one.
     """
-    missing = Verdict("", (NO_RESULT.finding("missing: no partial result has this node"),))
+    missing = HostFindings("", (NO_RESULT.finding("missing: no partial result has this node"),))
     merged = dict.fromkeys(hosts, missing)
     summaries: dict[str, Summary] = {}
     ignored: dict[str, set[str]] = {}
@@ -84,7 +84,7 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
 
 
 def _parts(verdicts: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Convert ``Verdict.part_verdicts``. The findings tell which parts differ."""
+    """Convert ``HostFindings.part_verdicts``. The findings tell which parts differ."""
     return tuple((module, verdict if verdict in (NOT_COMPARED, FAILED) else OK) for module, verdict in verdicts.items())
 
 
@@ -105,7 +105,7 @@ def _read(part: Any, index: int) -> _Report:
             causes = set(map(cause_key, across))
             ignored[host] = {cause.code for cause in causes} - {finding.code for finding in findings[host]}
             findings[host] = [finding for finding in findings[host] if cause_key(finding) not in causes]
-        verdicts = {host: Verdict(str(node["kube_proxy"]), in_order(findings[host]), _parts(node.get("parts", {})))
+        verdicts = {host: HostFindings(str(node["kube_proxy"]), in_order(findings[host]), _parts(node.get("parts", {})))
                     for host, node in data["nodes"].items()}
         return _Report(str(data["created"]), str(data["source"]), Audit(verdicts, summaries), ignored)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:

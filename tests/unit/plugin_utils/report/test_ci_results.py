@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.acce
     failure_message,
     without_ignored,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_markdown import format_audit_markdown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.cases import audit_cases, readiness_cases
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.readiness import read_readiness
@@ -40,7 +40,7 @@ CODES = {"ok": ["no-endpoints"], "differs": ["missing"], "broken": ["blocked"], 
 
 
 def audit_of(codes, text="evidence"):
-    return Audit({host: Verdict("", tuple(audit_codes()[code].finding(text, [text]) for code in names))
+    return Audit({host: HostFindings("", tuple(audit_codes()[code].finding(text, [text]) for code in names))
                   for host, names in codes.items()})
 
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import PLAIN_WARNING
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_markdown import format_audit_markdown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.page import audit_page
 
 
 def audit_of(**findings):
-    return Audit({host: Verdict("", (finding,)) for host, finding in findings.items()})
+    return Audit({host: HostFindings("", (finding,)) for host, finding in findings.items()})
 
 
 def test_warnings_that_print_alike_keep_all_hosts():
