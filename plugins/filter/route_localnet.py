@@ -10,31 +10,15 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils.kube_proxy.detect.sources import layout_of
-from ..module_utils.kube_proxy.options import PRIMARY, ProxyOptions
-from ..module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ..module_utils.netfilter.model import IPV4, IPV6
+from ..plugin_utils.common.node.route_localnet import needs_route_localnet
 
 
 def route_localnet(layout: str, nodeport_addresses: Sequence[str] = (), localhost_nodeports: bool = True) -> bool:
     """Return whether kube-proxy enables the sysctl ``net.ipv4.conf.all.route_localnet`` for these options."""
     try:
-        layout = layout_of(layout)
+        return needs_route_localnet(layout, nodeport_addresses, localhost_nodeports)
     except ValueError as error:
         raise AnsibleFilterError(f"route_localnet: {error}") from None
-    if layout == "auto":
-        layout = list(PROXY_VERSIONS)[-1]
-    if list(nodeport_addresses) == [PRIMARY]:
-        return False
-    version = PROXY_VERSIONS[layout]
-    always = not version.localhost_nodeports_option
-    try:
-        options = ProxyOptions(version, nodeport_addresses=list(nodeport_addresses),
-                               localhost_nodeports=localhost_nodeports or always)
-    except ValueError as error:
-        raise AnsibleFilterError(f"route_localnet: {error}") from error
-    # Without the option, kube-proxy also enables the sysctl if all IPv6 addresses accept connections to node ports.
-    return options.serves_localhost(IPV4) or (always and not options.nodeport_networks(IPV6))
 
 
 class FilterModule:

@@ -95,6 +95,14 @@ def test_a_layer_of_the_controller_reaches_no_other_but_common(layer: str, forbi
             assert other.relative_to(_PLUGINS).parts[1] not in forbidden, f"{path} imports {other}"
 
 
+def test_the_layers_of_the_controller_import_no_plugins() -> None:
+    """Modules are the exception, because their documentation declares options."""
+    allowed = ("plugin_utils", "module_utils", "modules")
+    for path in _CONTROLLER.rglob("*.py"):
+        for other in _imported_files(path):
+            assert other.relative_to(_PLUGINS).parts[0] in allowed, f"{path} imports {other}"
+
+
 @pytest.mark.parametrize("folder", [_CONTROLLER, _UTILS / "diagnosis"], ids=lambda folder: folder.name)
 def test_no_files_import_each_other_in_a_cycle(folder: Path) -> None:
     """Imports below ``TYPE_CHECKING`` and in functions count, too."""

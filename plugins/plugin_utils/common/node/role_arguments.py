@@ -13,12 +13,12 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
-from ....filter.route_localnet import route_localnet
 from ....module_utils.commands.persist_rules import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
 from ..settings import Variables, unstored_modules
 from .agent import agent_arguments
 from .role_task import checked_arguments
+from .route_localnet import needs_route_localnet
 
 _OF_PERSISTENCE = ("units", "unit_dir", "heal", "heal_interval", "timeout", "python")
 
@@ -30,9 +30,12 @@ def prepare_arguments(given: Mapping[str, Any], variables: Variables, of_role: b
         given = {**given, **{option: variables.read(f"prerequisites_{option}") for option in spec
                              if option not in ("state", "stage")}}
     arguments = checked_arguments(given, spec, "prerequisites_")
-    if arguments["route_localnet"] == "auto" and not route_localnet(
-            arguments["layout"], arguments.get("nodeport_addresses", ()), arguments["localhost_nodeports"]):
-        arguments["route_localnet"] = "never"
+    try:
+        if arguments["route_localnet"] == "auto" and not needs_route_localnet(
+                arguments["layout"], arguments.get("nodeport_addresses", ()), arguments["localhost_nodeports"]):
+            arguments["route_localnet"] = "never"
+    except ValueError as error:
+        raise AnsibleActionFail(f"route_localnet: {error}") from None
     return arguments
 
 
