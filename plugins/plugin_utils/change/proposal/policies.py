@@ -142,19 +142,31 @@ def _remark(change: PodChange, policy: str, reference: _Reference) -> Remark | N
 
 
 def _references(policy: ApiObject, namespace: str) -> Iterator[_Reference]:
-    """Yield the selectors. The ports of ingress rules are those of the policy's pods, the others those of the peers."""
+    """Yield each selector of a policy, with the ports that the policy names for the selected pods."""
     for spec in (spec_of(policy), *mappings_among(policy.get("specs"))):
         ingress, egress = ([rule for name, rules in spec.items() if str(name).startswith(direction)
                             for rule in mappings_among(rules)] for direction in ("ingress", "egress"))
         subject = {name: value for name, value in spec.items() if not str(name).startswith(("ingress", "egress"))}
-        # Each part has selectors, and comes with the rules whose ports are those of the selected pods.
-        parts = [(subject, ingress), (ingress, []), *((rule, rule) for rule in egress)]
-        for part, with_ports in parts:
-            ports = [port for _parent, ports in _fields(with_ports, _PORTS) for port in _as_list(ports)]
-            for parent, selectors in _fields(part, _SELECTORS):
-                namespaces = parent.get("namespaceSelector")
-                yield from (_Reference(selector, ports, namespace if namespaces is None else _as_selector(namespaces))
-                            for selector in _as_list(selectors))
+        # The policy's own pods receive connections on the ports of the ingress rules.
+        yield from _references_in(subject, namespace, ports=_ports_in(ingress))
+        # The peers of ingress rules are clients, so their own ports do not matter.
+        yield from _references_in(ingress, namespace, ports=[])
+        # The peers of an egress rule receive connections on the ports of that rule.
+        for rule in egress:
+            yield from _references_in(rule, namespace, ports=_ports_in(rule))
+
+
+def _ports_in(rules: Any) -> list[Any]:
+    """Return the ports that a rule or a list of rules names."""
+    return [port for _parent, ports in _fields(rules, _PORTS) for port in _as_list(ports)]
+
+
+def _references_in(part: Any, namespace: str, ports: Sequence[Any]) -> Iterator[_Reference]:
+    """Yield the selectors in a part of a policy. They apply to ``namespace``, unless they have a namespace selector."""
+    for parent, selectors in _fields(part, _SELECTORS):
+        namespaces = parent.get("namespaceSelector")
+        for selector in _as_list(selectors):
+            yield _Reference(selector, ports, namespace if namespaces is None else _as_selector(namespaces))
 
 
 def _fields(value: Any, names: Sequence[str], depth: int = 0) -> Iterator[tuple[ApiObject, Any]]:

@@ -35,20 +35,7 @@ _ByHost = Mapping[str, Sequence[CausedChange]]
 def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict, remarks: Remarks,
               nodes: FleetNodes, equal_rules: Mapping[str, str]) -> list[Entry]:
     """Return the entries, the losses first. ``equal_rules``: see ``Fleet``."""
-    known = {host: own for host, own in hosts.items() if host not in nodes.new}
-    edits = _edits_of(known)
-    services = {edit.name: by_host for edit, by_host in edits.items() if edit.kind == EntryKind.SERVICE}
-    of_new = _edits_of({host: hosts[host] for host in nodes.new})
-    floating_ips, first_entries = _floating_ip_entries(edits, of_new, verdict, nodes)
-    first_entries += _first_pools(of_new, outlooks, known)
-    entries = [
-        *(_with_rows(entry, [rows]) for entry, rows in new_node_entries(nodes, hosts, outlooks, first_entries)),
-        *gone_node_entries(nodes),
-        *(_with_rows(_entry(edit, by_host, outlooks), [by_host]) for edit, by_host in edits.items()
-          if edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP)),
-        *floating_ips,
-        *(_with_rows(entry, map(services.__getitem__, entry.names))
-          for entry in service_entries(services, known, verdict))]
+    entries = _edit_entries(hosts, outlooks, verdict, nodes)
     entries += _equal_rules_notes(equal_rules, hosts)
     entries += _notes(hosts, entries, bool(remarks), nodes)
     entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
@@ -56,6 +43,30 @@ def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], v
         entries = with_remarks(entries, remarks, list(hosts))
     entries = with_rulings([*entries, *_missing_losses(entries, verdict)], verdict)
     return sorted(_joined(entries), key=lambda entry: not entry.is_loss)
+
+
+def _edit_entries(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict,
+                  nodes: FleetNodes) -> list[Entry]:
+    """Return the entries for the nodes that join or leave, and for the edits on the other nodes."""
+    known_hosts = {host: own for host, own in hosts.items() if host not in nodes.new}
+    edits = _edits_of(known_hosts)
+    edits_of_new = _edits_of({host: hosts[host] for host in nodes.new})
+    edited_floating_ips, first_floating_ips = _floating_ip_entries(edits, edits_of_new, verdict, nodes)
+    only_on_new = first_floating_ips + _first_pools(edits_of_new, outlooks, known_hosts)
+
+    entries = [_with_rows(entry, [rows]) for entry, rows in new_node_entries(nodes, hosts, outlooks, only_on_new)]
+    entries += gone_node_entries(nodes)
+    for edit, by_host in edits.items():
+        if edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP):
+            entries.append(_with_rows(_entry(edit, by_host, outlooks), [by_host]))
+    return entries + edited_floating_ips + _edited_services(edits, known_hosts, verdict)
+
+
+def _edited_services(edits: Mapping[Edit, _ByHost], hosts: Mapping[str, HostEdits], verdict: Verdict) -> list[Entry]:
+    """Return the entries for Services. One entry can stand for several."""
+    services = {edit.name: by_host for edit, by_host in edits.items() if edit.kind == EntryKind.SERVICE}
+    return [_with_rows(entry, [services[name] for name in entry.names])
+            for entry in service_entries(services, hosts, verdict)]
 
 
 def _edits_of(hosts: Mapping[str, HostEdits]) -> dict[Edit, dict[str, list[CausedChange]]]:
