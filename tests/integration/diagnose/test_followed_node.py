@@ -69,7 +69,9 @@ def test_a_revoked_token_is_a_warning_until_the_follower_has_a_valid_one(agent, 
         token.write_text("revoked")
         api.disconnect()
         program.wait_for_log("The rules stay as they are", 3)
-        assert "nodenet-follow has outdated objects (Service: " in (evidence := warning(agent)) and "401" in evidence
+        # The end of a watch in its first second is a failure of its own, and only the next attempt is refused.
+        program.wait(lambda: "401" in warning(agent))
+        assert "nodenet-follow has outdated objects (Service: " in warning(agent)
         result = audit_live(agent.node, MOVED, **options(agent))
         stale = by_code(result)["stale"]
         assert stale["evidence"] == "stale (nodenet-follow has outdated objects)" and "nodenet-follow" in stale["fix"]
