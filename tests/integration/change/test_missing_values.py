@@ -52,7 +52,8 @@ def outcomes(fleet, task, register):
 
 def host_variables(module, options):
     """Return the same options for a task, and as the variables of the roles."""
-    return {"options": options, "node_kube_nat": module == KUBE, "node_calico_nat": module != KUBE,
+    return {"node_kube_nat": module == KUBE, "node_calico_nat": module != KUBE,
+            **{f"given_{option}": options.get(option, "{{ omit }}") for option in role_variables(module)},
             **{prefix_of(name): name == module for name in MODULE_ORDER if name != KUBE},
             **{role_variables(module)[option][0]: value for option, value in options.items()}}
 
@@ -75,8 +76,8 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     fleet.playbook("apply", "--limit=written").ok()
     before = nft_node.saves()
 
-    arguments = {option: f"{{{{ options.{option} if '{option}' in options else omit }}}}"
-                 for option in {*written, *lists}}
+    # ansible-core 2.18 keeps the null of a plain variable. It turns that of any other expression into an empty text.
+    arguments = {option: f"{{{{ given_{option} }}}}" for option in {*written, *lists}}
     plans, _messages = outcomes(fleet, {f"metal.nodenet.{module}": arguments, "register": "result"}, "result")
     role = {"ansible.builtin.include_role": {"name": f"metal.nodenet.{'kube_nat' if module == KUBE else 'calico_nat'}"}}
     of_role, messages = outcomes(fleet, role, f"{prefix_of(module)}_result")
