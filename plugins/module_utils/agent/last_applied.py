@@ -46,6 +46,23 @@ class Configuration(NamedTuple):
     explicit: list[str] | None = None
     #: See ``ModuleDefinition.kept``. None until the run has a plan.
     kept: Mapping[str, Any] | None = None
+    #: How many runs have written the objects of their cluster file because the node's follower had no current ones.
+    generation: int = 0
+
+    @property
+    def source(self) -> str:
+        """Names the objects that a controller has written last; empty without a cluster file.
+
+        The follower notes it with its objects. While it stays the same, the rules have those, and not the file's.
+        """
+        if self.cluster_sha256 and self.generation:
+            return f"{self.cluster_sha256}+{self.generation}"
+        return self.cluster_sha256 or ""
+
+    def with_source_of(self, other: Configuration) -> Configuration:
+        """Return these options with the cluster file of another configuration."""
+        params = {**(self.params or {}), "cluster": (other.params or {})["cluster"]}
+        return self._replace(params=params, cluster_sha256=other.cluster_sha256, generation=other.generation)
 
     @classmethod
     def of(cls, module: str, options: ModuleOptions, explicit: Iterable[str]) -> Configuration:
@@ -101,7 +118,7 @@ class Configuration(NamedTuple):
             return {"module": self.module, "removed": True}
         return {"module": self.module, "params": self.params, "explicit": self.explicit,
                 "cluster_sha256": self.cluster_sha256, "markers": dict(self.markers or {}),
-                "kept": dict(self.kept or {})}
+                "kept": dict(self.kept or {}), "generation": self.generation}
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any], path: str, module: str) -> Configuration:
@@ -116,10 +133,10 @@ class Configuration(NamedTuple):
         explicit = found.get("explicit")
         if explicit is not None and not (isinstance(explicit, list) and all(isinstance(one, str) for one in explicit)):
             raise StateError(f"{path} is damaged: explicit is {explicit!r}")
-        kept = found.get("kept")
-        if not isinstance(kept, dict):
-            raise StateError(f"{path} is damaged: kept is {kept!r}")
-        return cls(module, params, sha256, markers, explicit, kept)
+        for key, kind in (("kept", dict), ("generation", int)):
+            if not isinstance(found.get(key), kind):
+                raise StateError(f"{path} is damaged: {key} is {found.get(key)!r}")
+        return cls(module, params, sha256, markers, explicit, found["kept"], found["generation"])
 
 
 def cluster_copy(state_dir: StateDir, sha256: str) -> str:
@@ -182,7 +199,7 @@ def is_stored(state_dir: StateDir, configuration: Configuration, guarded: bool) 
         if configuration.params is None and not isinstance(error, NewerFormatError):
             return False
         raise
-    return ((stored.params, stored.cluster_sha256) == (configuration.params, configuration.cluster_sha256)
+    return ((stored.params, stored.source) == (configuration.params, configuration.source)
             and stored.explicit in (None, configuration.explicit) and configuration.kept in (None, stored.kept))
 
 

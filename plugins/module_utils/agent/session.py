@@ -40,12 +40,13 @@ from .followed_input import (
 )
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
-from .last_applied import Configuration
+from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
 from .lock import locked
 from .lost_values import BlankJudge
-from .option_changes import earlier_values, given_changes, option_changes, with_observed
+from .option_changes import given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
+from .taken_over import options_before
 
 
 def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
@@ -101,11 +102,14 @@ class _Session:
         self._params, self._options = detection.params, self._context.options
         self._is_guarded = self._options.guard is not None
         #: What the node will store. The steps add what they learn from the rules.
-        self._configuration = Configuration.of(module.name, detection.params, detection.explicit)
+        self._configuration = Configuration.of(module.name, detection.params, detection.explicit)._replace(
+            generation=self._stored.generation)
         #: Whether the run has another last-applied configuration. None until ``_commit`` has run.
         self._remembered: bool | None = None
         #: The result of the module's ``input_check``. None until ``_build`` has run.
         self._plan_check: PlanCheck | None = None
+        #: In a handover to the follower: the old values of the changed options, if they are known.
+        self._options_before: Params | None = None
 
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
@@ -172,6 +176,10 @@ class _Session:
     def _check_plans(self, plans: Sequence[DataplanePlan]) -> None:
         if self._plan_check:
             self._plan_check(plans)
+        is_handover = self._is_guarded and self._followed_objects is not None and self._stored.params is None
+        if is_handover and not self._options.check_mode:
+            detection = replace(self._detection, objects=self._detection.objects or self._followed_objects)
+            self._options_before = options_before(self._module, detection, self._context, plans)
 
     def _before_write(self) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
@@ -218,15 +226,17 @@ class _Session:
         if options.state == "present":
             kept = self._module.kept(self._params, result.plans[0]) if result.plans else None
             self._configuration = self._configuration._replace(kept=kept, markers=find_markers(result))
+        if self._follower_warning and result.changed:
+            self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
             self._before_write()
         self._remembered = options.remember and self._store()
         if not options.check_mode:
             self._record()
-            if self._is_guarded and self._followed_objects is not None and self._stored.params is None:
-                self._note_handover(result)
+            if self._options_before is not None:
+                self._note_handover(self._options_before)
 
-    def _note_handover(self, result: RunResult) -> None:
+    def _note_handover(self, old: Params) -> None:
         """Tell the guard which options the rules had, so that a rollback need not restore old endpoints."""
         armed = guard.read_armed(self._state_dir)
         new = last_applied.read(self._state_dir, PENDING, self._module.name)
@@ -236,8 +246,6 @@ class _Session:
         # This loads the code of all modules.
         from .commit_confirm.snapshot import note_taken_over
 
-        observed = self._module.observed_changes(self._params, self._context.node, result.plans)
-        old = earlier_values(self._module.options, {name: before for name, (before, _after) in observed.items()})
         note_taken_over(self._state_dir, new._replace(params={**new.params, **old}), guard.SNAPSHOT)
 
     def _record(self) -> None:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import time
 from contextlib import ExitStack
 
 import pytest
@@ -13,6 +14,7 @@ from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import cluster_api
 from support.fleet import Fleet
 from support.follower import ask, follower, write_options
+from support.programs import running
 
 SLICES = "/apis/discovery.k8s.io/v1/endpointslices"
 OWN, SECOND = "192.0.2.11", "203.0.113.11"
@@ -32,7 +34,7 @@ EXPORT = [NODE, BALANCER, pod(10)]
 class Site:
     """A node that follows a cluster whose pod has moved since the export."""
 
-    def __init__(self, stack, agent, is_handover=False, **options):
+    def __init__(self, stack, agent, is_handover=False, sync_period=30, **options):
         self.agent, self.node, self.stack = agent, agent.node, stack
         self.node.add_interface("eth1", [f"{SECOND}/24"])
         folder = agent.folder.parent
@@ -41,7 +43,7 @@ class Site:
         self.export = folder / "export.json"
         self.export.write_text(json.dumps({"kind": "List", "items": EXPORT}))
         self.run(remember=not is_handover, **options)
-        write_options(agent, folder / "pki")
+        write_options(agent, folder / "pki", sync_period=sync_period)
         self.program = stack.enter_context(follower(agent))
         if is_handover:
             self.program.wait_for_log("nothing to follow")
@@ -64,6 +66,30 @@ class Site:
     def move(self, number):
         self.api.put(pod(number))
         self.program.wait(lambda: self.pods() == [number])
+
+    def lock_out(self):
+        self.api.errors[SLICES] = 401
+        self.api.disconnect()
+        self.program.wait_for_log("EndpointSlice: ")
+
+    def stop(self):
+        self.program.process.terminate()
+        self.program.process.wait()
+
+    def confirmed_run(self, run_id, number, **options):
+        """Apply an export with this pod, and let a running follower notice that."""
+        self.export.write_text(json.dumps({"kind": "List", "items": [NODE, BALANCER, pod(number)]}))
+        self.agent.armed(run_id)
+        self.run(guard=run_id, **options)
+        self.agent.guard("confirmed", run_id)
+        if self.program.process.poll() is None:
+            self.program.wait_for_update(time.time())
+
+    def pods_after_reboot(self):
+        self.stop()
+        self.node.exec("nft", "flush", "ruleset")
+        self.agent.ok("restore")
+        return self.pods()
 
     def mark(self):
         return [bit for bit in (12, 14) if f"{1 << bit:x}" in self.rules()]
@@ -121,11 +147,20 @@ def test_a_handover_follows_from_its_first_write_and_rolls_back_only_options(mak
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_the_rollback_of_a_handover_undoes_an_option_that_the_old_rules_do_not_show(make_site, mode):
+    site = make_site(is_handover=True, mode=mode)
+    site.agent.armed()
+    site.run(guard="run-1", mode=mode, nodeport_addresses=[f"{SECOND}/32"])
+    assert SECOND in site.rules()
+    site.agent.guard("rolled_back", "run-1")
+    assert SECOND not in site.rules()
+
+
+@pytest.mark.slow
 def test_an_outdated_follower_leaves_the_objects_of_the_controller_until_it_gets_changes_again(make_site):
     site = make_site()
-    site.api.errors[SLICES] = 401
-    site.api.disconnect()
-    site.program.wait_for_log("EndpointSlice: ")
+    site.lock_out()
     site.export.write_text(json.dumps({"kind": "List", "items": [NODE, BALANCER, pod(15, node="node-2")]}))
     result = site.run()
     assert "nodenet-follow has outdated objects (" in str(result["warnings"])
@@ -133,6 +168,65 @@ def test_an_outdated_follower_leaves_the_objects_of_the_controller_until_it_gets
     assert (site.pods(), result.get("followed")) == ([15], None)
     del site.api.errors[SLICES]
     site.move(16)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", [Site.lock_out, Site.stop])
+def test_the_objects_of_a_run_stay_although_the_node_had_the_same_export_before(make_site, fault):
+    fault(site := make_site(sync_period=1))
+    site.confirmed_run("run-1", 10)
+    assert not site.run()["changed"]
+    assert site.pods_after_reboot() == [10]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("exports", "restored"), [([15], 11), ([15, 16], 15)])
+def test_a_rollback_beside_an_outdated_follower_restores_the_objects_before_its_run(make_site, exports, restored):
+    site = make_site(sync_period=1)
+    site.lock_out()
+    for number in exports:
+        site.confirmed_run(f"run-{number}", number)
+    site.agent.guard("rolled_back", f"run-{exports[-1]}", undo_confirmed=True)
+    assert site.pods() == [restored]
+    site.program.wait_for_update(time.time())
+    assert site.pods_after_reboot() == [restored]
+
+
+@pytest.mark.slow
+def test_a_rollback_keeps_the_last_objects_of_a_stopped_follower(make_site):
+    site = make_site(sync_period=1)
+    site.confirmed_run("run-1", 10, masquerade_bit=12)
+    site.move(12)
+    site.stop()
+    site.agent.guard("rolled_back", "run-1", undo_confirmed=True)
+    assert (site.pods(), site.mark()) == ([12], [14])
+
+
+@pytest.mark.slow
+def test_a_run_beside_an_outdated_follower_does_not_fail_the_health_checks(make_site):
+    site = make_site(sync_period=1)
+    site.lock_out()
+    site.confirmed_run("run-1", 15)
+    # A follower is late after two periods.
+    site.program.wait_for_update(time.time() + 2)
+    assert ask(site.node, 32100, "/", host=OWN)[0] == 200
+
+
+@pytest.mark.slow
+def test_an_outdated_follower_leaves_the_newer_rules_of_kube_proxy(make_site, tmp_path):
+    site = make_site(sync_period=1)
+    site.lock_out()
+    with running("kube-proxy", site.node, tmp_path):
+        site.program.wait_for_log("It gets the ports")
+        site.node.load("ipv4", site.node.save("ipv4").replace("10.244.1.11", "10.244.1.12"), flush=True)
+        site.program.wait_for_update(time.time() + 1)
+    site.program.wait_for_log("kube-proxy has ended")
+    # After any run, the follower compares all rules.
+    site.agent.armed()
+    site.program.wait_for_update(time.time() + 1)
+    assert site.pods() == [12]
+    del site.api.errors[SLICES]
+    site.move(13)
 
 
 @pytest.mark.slow
@@ -161,8 +255,7 @@ def test_health_checks_answer_on_the_addresses_of_node_ports(make_site, mode, on
 @pytest.mark.slow
 def test_a_flush_without_the_follower_is_healed_with_its_last_objects(make_site):
     site = make_site()
-    site.program.process.terminate()
-    site.program.process.wait()
+    site.stop()
     site.node.iptables("-t", "nat", "-F")
     site.agent.ok("heal")
     assert site.pods() == [11]
@@ -191,8 +284,7 @@ def test_a_plan_shows_only_options_and_outlasts_moving_pods(make_site, tmp_path,
     assert fleet.run(write, nodenet_plan=plan, **state).ok().changed()
     assert site.pods() == [12]
     assert not fleet.run(write, **state).ok().changed()
-    site.program.process.terminate()
-    site.program.process.wait()
+    site.stop()
     text = fleet.run(write, node_refuse=[], **state).ok().text
     assert site.pods() == [10]
     assert "nodenet-follow is stopped. So this run uses the objects of the controller" in " ".join(text.split())

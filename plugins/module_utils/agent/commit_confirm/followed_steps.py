@@ -20,13 +20,16 @@ from ...netfilter.kernel.conntrack import FlowSelector
 from ...reconcile.context import RunContext
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
+from ...runtime_files import FOLLOW_STATUS, read_runtime_file
 from ...state_dir import APPLIED, PENDING, StateDir
 from .. import last_applied
+from ..follow.followed import FollowedObjects, objects_for
 from ..follow.resources import follows_cluster
 from ..follow.sharing import FollowerState, ask_follower
 from ..followed_input import as_items
 from ..last_applied import Configuration
 from ..modules import MODULES
+from .guard import configurations_in_force
 from .snapshot import Snapshot
 
 #: Seconds that a rollback waits for a follower that has just started.
@@ -80,7 +83,10 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
             new = last_applied.read(state_dir, PENDING, module) or last_applied.read(state_dir, APPLIED, module)
             if old is None or not follows_cluster(old) or (new and _leaves_rules(old, new)):
                 continue
-            if (objects := _present_objects(module)) is not None:
+            if (by_kind := _present_objects(state_dir, new or old)) is not None:
+                if new and follows_cluster(new):
+                    old = old.with_source_of(new)
+                objects = as_items(by_kind)
                 steps.append(FollowedStep(old, objects, _run(old, objects, is_check=True)))
         except (NetfilterError, ValueError, KeyError):
             # The snapshot needs neither valid objects nor a configuration.
@@ -95,14 +101,21 @@ def _leaves_rules(old: Configuration, new: Configuration) -> bool:
         backends.get(family, backend) != backend for family, backend in old.backends().items())
 
 
-def _present_objects(module: str) -> list[Any] | None:
-    """Return the newest objects that the node knows. They are outdated if the run has cut it off from the API."""
+def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, list[Any]] | None:
+    """Return the follower's objects, if they are current or the node's rules have them. Otherwise return None."""
     end = time.monotonic() + _LOADING_TIME
-    while (answer := ask_follower(module, with_objects=True)).objects is None:
-        if answer.state != FollowerState.LOADING or time.monotonic() > end:
+    while (answer := ask_follower(present.module, with_objects=True)).state == FollowerState.LOADING:
+        if time.monotonic() > end:
             return None
         time.sleep(_RETRY_SECONDS)
-    return as_items(answer.objects)
+    if answer.objects is not None:
+        is_in_force = answer.source in ("", present.source)
+        return answer.objects if answer.state == FollowerState.CURRENT or is_in_force else None
+    if answer.state == FollowerState.SILENT and read_runtime_file(FOLLOW_STATUS):
+        # It has not ended in order, so its saved objects can be older than the snapshot.
+        return None
+    saved = FollowedObjects(state_dir, lambda _warning: None).read(configurations_in_force(state_dir))
+    return objects_for(present, saved)
 
 
 def _run(configuration: Configuration, objects: Sequence[Any], is_check: bool, diff_limit: int = 1) -> RunResult:

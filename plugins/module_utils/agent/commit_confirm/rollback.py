@@ -24,7 +24,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
@@ -45,6 +45,9 @@ from .guard import ArmedGuard
 from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
 from .successors import describe_successors, successors
+
+if TYPE_CHECKING:
+    from .followed_steps import FollowedStep
 
 Log = Callable[[str], None]
 _Result = TypeVar("_Result")
@@ -140,22 +143,26 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     owned = [module for module in MODULE_ORDER if module not in programs]
     modules = [module for module in owned if module in written]
     maybe_lost = owned if rebooted else []
-    steps = _steps(state_dir, snapshot, modules, lock_timeout, maybe_lost) if modules or maybe_lost else []
+    steps = _steps(snapshot, modules, _followed_steps(state_dir, snapshot, modules), lock_timeout, maybe_lost)
     # A run can replace a record without a write.
     recorded = [module for module in owned if module in written or module in snapshot.records]
     return RollbackPlan(steps, _changed_records(snapshot, recorded), _option_records(snapshot, owned),
                         not_restored=describe_successors(programs, written))
 
 
-def _steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[str], lock_timeout: int,
-           maybe_lost: Sequence[str] = ()) -> list[Step]:
-    """Return the steps that restore these modules. Those that the follower writes keep their present objects."""
-    followed = []
-    if is_followed_node(state_dir):
-        # This loads the code of all modules.
-        from .followed_steps import plan_followed
+def _followed_steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[str]) -> list[FollowedStep]:
+    """Return the steps of those modules that keep the objects of the follower."""
+    if not modules or not is_followed_node(state_dir):
+        return []
+    # This loads the code of all modules.
+    from .followed_steps import plan_followed
 
-        followed = plan_followed(state_dir, snapshot, modules)
+    return plan_followed(state_dir, snapshot, modules)
+
+
+def _steps(snapshot: Snapshot, modules: Sequence[str], followed: Sequence[FollowedStep], lock_timeout: int,
+           maybe_lost: Sequence[str] = ()) -> list[Step]:
+    """Return the steps that restore these modules: from the snapshot, unless one of ``followed`` does it."""
     others, lost = ([module for module in names if module not in {step.label for step in followed}]
                     for names in (modules, maybe_lost))
     return [*(plan_steps(snapshot, others, KernelState(lock_timeout), lost) if others or lost else ()), *followed]
@@ -236,9 +243,12 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
         raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed "
                          f"({state_dir.file(*guard.PREVIOUS_SNAPSHOT)} does not exist)")
     modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
-    configurations = [previous.applied.get(module, Configuration(module, None)) for module in modules
-                      if last_applied.read(state_dir, APPLIED, module) != previous.applied.get(module)]
-    return RollbackPlan(_steps(state_dir, previous, modules, lock_timeout), _changed_records(previous, modules),
+    followed = _followed_steps(state_dir, previous, modules)
+    old = dict(previous.applied)
+    old.update((step.label, step.configuration) for step in followed if step.label in previous.applied)
+    configurations = [old.get(module, Configuration(module, None)) for module in modules
+                      if last_applied.read(state_dir, APPLIED, module) != old.get(module)]
+    return RollbackPlan(_steps(previous, modules, followed, lock_timeout), _changed_records(previous, modules),
                         _option_records(previous, modules), configurations)
 
 

@@ -27,7 +27,7 @@ from ..healing.markers import MarkerCheck
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
 from .conntrack_timeouts import set_timeouts
-from .followed import FollowedObjects
+from .followed import FollowedObjects, objects_for
 from .garbage import GarbageCollector
 from .handover import PROXY_PORTS, PortHandover
 from .health_checks import Answers, HealthChecks, answers_without_update, identity_of
@@ -48,7 +48,7 @@ from .resources import (
 from .schedule import Schedule
 from .sharing import FollowerAnswer, FollowerState, listen, serve
 from .statistics import Statistics
-from .store import Store, Trigger
+from .store import Store, Trigger, by_namespace
 from .systemd import notify
 from .updater import KUBE_PROXY, ModuleUpdater
 
@@ -119,6 +119,8 @@ class _Follower:
         notify("READY=1")
         while not self._stopped.is_set():
             self._wait()
+            if self._handover.is_running:
+                self._in_force.leave_to_proxy(KUBE_PROXY)
             now = time.monotonic()
             check = self._schedule.seconds_until_check(now) <= 0 or (
                 self._has_other_run() and self._schedule.seconds_until_update(now) <= 0)
@@ -127,7 +129,7 @@ class _Follower:
                 self._wait_for_group()
                 self._update(check)
                 if check:
-                    self._followed.save_if_due()
+                    self._save_objects()
                     self._set_timeouts()
                 garbage.collect(may_take_long=check)
             notify("WATCHDOG=1")
@@ -138,6 +140,13 @@ class _Follower:
         write_runtime_file(FOLLOW_STOPPED, {"time": time.time()})
         write_runtime_file(FOLLOW_STATUS, {})
         self._log("stopped. The rules stay as they are")
+
+    def _save_objects(self) -> None:
+        if self._store.problems():
+            # The next process may get no newer ones.
+            self._followed.save()
+        else:
+            self._followed.save_if_due()
 
     def _is_replaced(self) -> bool:
         return self._program != os.path.realpath(sys.argv[0])
@@ -263,8 +272,7 @@ class _Follower:
         renew_limit()
         if self._store.queued:
             self._statistics.queued(self._store.queued)
-        compare = False
-        waiting: list[Configuration] = []
+        compare = is_loading = False
         try:
             with locked(self._state_dir, FOLLOW, while_waiting=self._give_up_if_stopped) as previous_lock_time:
                 compare = previous_lock_time not in (0, self._lock_time)
@@ -273,6 +281,7 @@ class _Follower:
                 configurations = configurations_in_force(self._state_dir)
                 self._watch(configurations)
                 self._forget_other_modules()
+                is_loading = not self._store.is_complete(self._kinds.get(KUBE_PROXY, ()))
                 # A list that arrives after this is not in the objects that the modules get.
                 waiting, unknown = self._waiting_modules(configurations)
                 complete = [one for one in configurations if one not in waiting]
@@ -283,8 +292,9 @@ class _Follower:
                 if not any(one.module == KUBE_PROXY and follows_cluster(one) for one in complete):
                     self._answer_for_rules(configurations)
                 if check:
-                    self._repair(waiting, objects, unknown)
-                if not self._errors.keys() & {one.module for one in complete}:
+                    self._repair(waiting, objects, unknown, configurations)
+                # Objects that a run has replaced stay in the file, because its rollback returns to them.
+                if "Service" not in unknown and not self._errors.keys() & {one.module for one in complete}:
                     self._followed.note(configurations, {kind: objects[kind] for kind in objects.keys() - unknown})
             self._report("", "")
         except NetfilterError as error:
@@ -295,7 +305,7 @@ class _Follower:
         self._schedule.updated(started, now, not self._errors, compare)
         if self._errors:
             self._statistics.failed()
-        elif any(one.module == KUBE_PROXY for one in waiting):
+        elif is_loading:
             self._statistics.queued(time.time())
         else:
             self._statistics.updated(now - started, self._trigger_times)
@@ -310,10 +320,10 @@ class _Follower:
         waiting, unknown = [], missing - self._resumed
         for configuration in configurations:
             kinds = self._kinds[configuration.module]
-            has_newer_file = self._in_force.has_newer_file(configuration, kinds)
-            if has_newer_file:
+            are_replaced = self._in_force.are_replaced(configuration, kinds)
+            if are_replaced:
                 unknown.update(kinds)
-            if has_newer_file or missing.intersection(kinds):
+            if are_replaced or missing.intersection(kinds):
                 waiting.append(configuration)
                 self._in_force.note(configuration.module, None)
         return waiting, unknown
@@ -331,14 +341,18 @@ class _Follower:
             self._errors.pop(module, None)
             self._in_force.note(module, None)
 
-    def _repair(self, waiting: Sequence[Configuration], objects: Objects, unknown: set[str]) -> None:
+    def _repair(self, waiting: Sequence[Configuration], objects: Objects, unknown: set[str],
+                configurations: Sequence[Configuration]) -> None:
         """Restore flushed rules of modules that wait for a list: from the objects that were followed or applied last.
 
-        Intact rules stay, because they may be newer than these. ``unknown``: the kinds that were never followed.
+        Intact rules stay, because they may be newer than these. ``unknown``: the kinds for which ours do not count.
         """
         flushed = self._flushed([with_lasting_markers(one) for one in waiting])
         for one in waiting:
-            known = None if unknown.intersection(self._kinds[one.module]) else objects
+            known: Objects | None = objects
+            if one.module in flushed and unknown.intersection(self._kinds[one.module]):
+                saved = objects_for(one, self._followed.read(configurations))
+                known = by_namespace(saved) if saved else None
             self._report(one.module, self._update_module(one, known, True) if one.module in flushed else "")
             # Nothing watches these rules, so the first update with live objects must read them.
             self._updaters.pop(one.module, None)

@@ -13,7 +13,7 @@ from typing import Any
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import NewerFormatError, StateError
 from ..last_applied import Configuration
-from .resources import Objects
+from .resources import OPTIONAL_KINDS, Objects, needed_resources
 
 _FILE = (FOLLOW, "followed.json")
 #: If only endpoints change, the file is written at most once in so many seconds. It can have many megabytes.
@@ -31,7 +31,7 @@ class FollowedObjects:
         self._has_failed = False
 
     def read(self, configurations: Sequence[Configuration]) -> dict[str, list[dict[str, Any]]]:
-        """Return the objects by kind; none if other cluster files were applied since. Raises ``NewerFormatError``."""
+        """Return the objects by kind; none if a run has written others since. Raises ``NewerFormatError``."""
         try:
             found = self._state_dir.read_json(*_FILE)
             if found is None or found["cluster_files"] != _cluster_files(configurations):
@@ -72,5 +72,13 @@ class FollowedObjects:
             self._saved, self._saved_at, self._has_failed = self._current, time.monotonic(), False
 
 
+def objects_for(configuration: Configuration, followed: dict[str, list[Any]]) -> dict[str, list[Any]] | None:
+    """Return the part of the saved objects that a module needs; None if a kind is missing, or if it follows none."""
+    needed = {resource.kind for resource in needed_resources([configuration])} if followed else set()
+    if not needed or not needed - set(OPTIONAL_KINDS) <= followed.keys():
+        return None
+    return {kind: followed[kind] for kind in needed & followed.keys()}
+
+
 def _cluster_files(configurations: Sequence[Configuration]) -> list[str]:
-    return sorted({one.cluster_sha256 for one in configurations if one.cluster_sha256})
+    return sorted({one.source for one in configurations if one.source})

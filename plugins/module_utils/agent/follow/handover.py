@@ -35,27 +35,28 @@ class PortHandover:
 
     def __init__(self, servers: HttpServers, log: Callable[[str], None]) -> None:
         self._servers, self._log = servers, log
-        self._is_running = False
+        #: Whether kube-proxy runs.
+        self.is_running = False
         self._newest_pid = 0
         self._checked_all = -math.inf
 
     def run(self, wait: Callable[[float], bool]) -> None:
         """Check the processes until ``wait`` returns True."""
-        while not wait(_RUNNING_PERIOD if self._is_running else _NEW_PERIOD):
+        while not wait(_RUNNING_PERIOD if self.is_running else _NEW_PERIOD):
             self.check()
 
     def check(self) -> None:
         """Close or open the ports if kube-proxy has started or ended."""
         previous, self._newest_pid = self._newest_pid, newest_pid()
         now = time.monotonic()
-        if (not self._is_running and now < self._checked_all + _ABSENT_PERIOD
+        if (not self.is_running and now < self._checked_all + _ABSENT_PERIOD
                 and 0 <= self._newest_pid - previous <= _MOST_NEW
                 and not running_programs(_PROGRAMS, range(previous + 1, self._newest_pid + 1))):
             return
         self._checked_all = now
         proxies = running_programs(_PROGRAMS)
-        if bool(proxies) != self._is_running:
-            self._is_running = bool(proxies)
-            self._servers.leave_to_proxy(self._is_running)
+        if bool(proxies) != self.is_running:
+            self.is_running = bool(proxies)
+            self._servers.leave_to_proxy(self.is_running)
             self._log(f"warning: {describe(proxies)}. It gets the ports for health checks and metrics" if proxies
                       else "kube-proxy has ended. The ports for health checks and metrics are served again")

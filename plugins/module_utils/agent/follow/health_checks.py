@@ -56,7 +56,7 @@ def answers_without_update(configuration: Configuration, objects: Sequence[Any] 
 
 def identity_of(configuration: Configuration) -> str:
     """Return a hash of the options and the cluster file."""
-    return hashlib.sha256(json.dumps(configuration.params, sort_keys=True).encode()).hexdigest()
+    return hashlib.sha256(json.dumps([configuration.params, configuration.source], sort_keys=True).encode()).hexdigest()
 
 
 class HealthChecks:

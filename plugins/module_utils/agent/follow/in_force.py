@@ -12,6 +12,9 @@ from .resources import KINDS, Objects
 from .sharing import FollowerAnswer, FollowerState
 from .store import Store
 
+#: In place of a source.
+_PROXY = "kube-proxy"
+
 
 class ObjectsInForce:
     """The objects of the last update of each module. A run that holds the lock gets exactly these."""
@@ -19,9 +22,9 @@ class ObjectsInForce:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._objects: dict[str, Objects] = {}
-        #: The cluster file of each module's configuration at the last update.
-        self._files: dict[str, str | None] = {}
-        #: For a module that has the objects of a controller: how many changes had arrived when that was noticed.
+        #: The ``source`` of each module's configuration at the last update with our objects.
+        self._sources: dict[str, str] = {}
+        #: For a module that has other objects: how many changes had arrived when that was noticed.
         self._replaced: dict[str, int] = {}
 
     def note(self, module: str, objects: Objects | None) -> None:
@@ -31,17 +34,21 @@ class ObjectsInForce:
         else:
             self._objects[module] = objects
 
-    def has_newer_file(self, configuration: Configuration, kinds: Sequence[str]) -> bool:
-        """Return whether a run has written the objects of a controller because ours are outdated, and they still are.
+    def leave_to_proxy(self, module: str) -> None:
+        """Note that kube-proxy writes the rules of a module, from its own objects."""
+        self._sources[module] = _PROXY
 
-        A run with our objects keeps the cluster file of the configuration.
+    def are_replaced(self, configuration: Configuration, kinds: Sequence[str]) -> bool:
+        """Return whether a run or kube-proxy has written its own objects, and ours are outdated.
+
+        A run with our objects keeps the source of the configuration, and a rollback returns to the earlier one.
         """
         module, changes = configuration.module, sum(self._store.changes_of[kind] for kind in kinds)
-        if self._files.setdefault(module, configuration.cluster_sha256) != configuration.cluster_sha256:
-            self._files[module], self._replaced[module] = configuration.cluster_sha256, changes
+        is_other = self._sources.setdefault(module, configuration.source) != configuration.source
         # A change that arrives shows that a watch works again, before its problem ends.
-        if self._problem(kinds) and self._replaced.get(module) == changes:
+        if is_other and self._problem(kinds) and self._replaced.setdefault(module, changes) == changes:
             return True
+        self._sources[module] = configuration.source
         self._replaced.pop(module, None)
         return False
 
@@ -55,7 +62,8 @@ class ObjectsInForce:
             known = self._objects.get(module) or self._store.current()
             objects = {kind: [item for items in known[kind].values() for item in items]
                        for kind in kinds if kind in known}
-        return FollowerAnswer(FollowerState.OUTDATED if problem else state, problem, objects)
+        return FollowerAnswer(FollowerState.OUTDATED if problem else state, problem, objects,
+                              self._sources.get(module, ""))
 
     def _problem(self, kinds: Sequence[str]) -> str:
         problems = {**dict.fromkeys(self._store.held_back(), "a list that lacks many objects is held back"),

@@ -46,6 +46,8 @@ class FollowerAnswer(NamedTuple):
     reason: str = ""
     #: By kind: those from which the rules were computed, or will be. None if they are incomplete or were not requested.
     objects: dict[str, list[Any]] | None = None
+    #: The ``source`` of the configuration with which it has last written them; empty if there was none.
+    source: str = ""
 
 
 def ask_follower(module: str, with_objects: bool) -> FollowerAnswer:
@@ -57,7 +59,7 @@ def ask_follower(module: str, with_objects: bool) -> FollowerAnswer:
             connection.sendall(json.dumps({"module": module, "with_objects": with_objects}).encode() + b"\n")
             with connection.makefile("rb") as response:
                 fields = json.load(response)
-        return FollowerAnswer(FollowerState(fields["state"]), fields["reason"], fields["objects"])
+        return FollowerAnswer(FollowerState(fields["state"]), fields["reason"], fields["objects"], fields["source"])
     except (OSError, ValueError, KeyError):
         return FollowerAnswer(FollowerState.SILENT)
 

@@ -224,6 +224,12 @@ class Collection:
         self.loss = None
 
 
+def by_namespace(by_kind: dict[str, list[dict[str, Any]]]) -> Objects:
+    """Return objects in the form of :meth:`Store.current`."""
+    return {kind: {namespace: list(by_name.values()) for namespace, by_name in _by_name(items).items()}
+            for kind, items in by_kind.items()}
+
+
 def _by_name(items: Iterable[dict[str, Any]]) -> dict[str, dict[str, dict[str, Any]]]:
     """Return the objects by namespace and name."""
     found: dict[str, dict[str, dict[str, Any]]] = {}

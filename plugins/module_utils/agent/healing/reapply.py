@@ -22,8 +22,7 @@ from ...stored.format import StateError
 from .. import last_applied
 from ..commit_confirm.later_changes import keeping_time
 from ..entry_records import write_records
-from ..follow.followed import FollowedObjects
-from ..follow.resources import needed_resources
+from ..follow.followed import FollowedObjects, objects_for
 from ..followed_input import as_items, is_followed_node
 from ..last_applied import Configuration
 from ..modules import MODULES
@@ -39,25 +38,17 @@ def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: L
     configurations = list(configurations)
     # Runs on a followed node keep its cluster file, so the objects that the follower has saved are newer.
     followed = FollowedObjects(state_dir, log).read(configurations) if is_followed_node(state_dir) else {}
-    results = [_reapply(state_dir, configuration, _objects_of(configuration, followed), log, half_written)
+    results = [_reapply(state_dir, configuration, objects_for(configuration, followed), log, half_written)
                for configuration in configurations]
     if not half_written:
         write_runtime_file(UNFINISHED_RESTORE, {})
     return all(results)
 
 
-def _objects_of(configuration: Configuration, followed: dict[str, list[Any]]) -> list[Any] | None:
-    """Return the followed objects of a module; None if one of its kinds is missing, or if it follows none."""
-    needed = {resource.kind for resource in needed_resources([configuration])} if followed else set()
-    if not needed or not needed <= followed.keys():
-        return None
-    return as_items({kind: followed[kind] for kind in needed})
-
-
-def _reapply(state_dir: StateDir, configuration: Configuration, objects: list[Any] | None, log: Log,
+def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]] | None, log: Log,
              half_written: list[str]) -> bool:
     """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
-    module = configuration.module
+    module, objects = configuration.module, as_items(followed) if followed else None
     try:
         _check_cluster_file(state_dir, configuration)
         params = configuration.options_for_rerun(MODULES[module].options)
