@@ -25,18 +25,19 @@ from pathlib import Path
 
 
 def run_ansible(program: str, *arguments: str, folder: Path | None = None,
-                environment: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+                environment: Mapping[str, str] | None = None,
+                collections: str = "") -> subprocess.CompletedProcess[str]:
     """Run ``ansible``, ``ansible-playbook`` or ``ansible-inventory`` in ``folder``.
 
     ``environment`` has additional variables. For settings that Ansible reads when it is imported, such as
-    ``ANSIBLE_FORKS``, use an option instead.
+    ``ANSIBLE_FORKS``, use an option instead. ``collections``: where Ansible finds another version of the collection.
     """
     with tempfile.TemporaryFile("w+") as stdout, tempfile.TemporaryFile("w+") as stderr:
         site = f"{Path(__file__).parent}/site:{os.environ.get('PYTHONPATH', '')}"
         request = {"argv": [program, *arguments], "folder": str(folder or Path.cwd()),
                    "environment": {**os.environ, "PYTHONPATH": site, **(environment or {})},
                    "output": [f"/proc/{os.getpid()}/fd/{file.fileno()}" for file in (stdout, stderr)]}
-        server = _server()
+        server = _server(collections)
         assert server.stdin and server.stdout
         server.stdin.write(json.dumps(request) + "\n")
         server.stdin.flush()
@@ -52,10 +53,13 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
 
 
 @functools.cache
-def _server() -> subprocess.Popen[str]:
+def _server(collections: str) -> subprocess.Popen[str]:
     """Start the server. It ends with this process, when its standard input is closed."""
+    environment = dict(os.environ)
+    if collections:
+        environment["ANSIBLE_COLLECTIONS_PATH"] = f"{collections}:{sys.prefix}/collections"
     return subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                            start_new_session=True)
+                            start_new_session=True, env=environment)
 
 
 def _serve() -> None:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import math
-import select
+import selectors
 import socket
 import threading
 import time
@@ -24,7 +24,11 @@ class Balancer:
         self.idle_limit = math.inf
         self.connections = self.cuts = 0
         self._connect = connect
-        self._last_hanging = 0
+        self._last_hanging = self._last_cut = 0
+
+    def cut(self) -> None:
+        """Close the existing connections."""
+        self._last_cut = self.connections
 
     def hang(self, further: int = 0) -> None:
         """Keep the existing connections and so many further ones open, but forward nothing on them. Later ones work."""
@@ -39,18 +43,20 @@ class Balancer:
                 threading.Thread(target=self._forward, args=(client, self.connections), daemon=True).start()
 
     def _forward(self, client: socket.socket, number: int) -> None:
-        with suppress(OSError), client, self._connect() as server:
+        with suppress(OSError), client, self._connect() as server, selectors.DefaultSelector() as selector:
+            selector.register(client, selectors.EVENT_READ, server)
+            selector.register(server, selectors.EVENT_READ, client)
             used_at = time.monotonic()
-            while not self.down:
+            while not self.down and number > self._last_cut:
                 if time.monotonic() > used_at + self.idle_limit:
                     self.cuts += 1
                     return
-                for source in select.select([client, server], [], [], 0.5)[0]:
-                    data, used_at = source.recv(1 << 16), time.monotonic()
+                for source, _events in selector.select(0.5):
+                    data, used_at = source.fileobj.recv(1 << 16), time.monotonic()
                     if not data:
                         return
                     if number > self._last_hanging:
-                        (server if source is client else client).sendall(data)
+                        source.data.sendall(data)
 
 
 @contextmanager

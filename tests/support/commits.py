@@ -5,14 +5,33 @@
 
 from __future__ import annotations
 
+import fcntl
+import shutil
 import subprocess
+import sys
 from pathlib import Path
+
+_TOP = Path(__file__).resolve().parents[2]
 
 
 def export_collection(commit: str, collections: Path) -> Path:
     """Write the collection of a commit below a directory for ``ANSIBLE_COLLECTIONS_PATH``, and return its path."""
     tree = collections / "ansible_collections/metal/nodenet"
     tree.mkdir(parents=True)
-    archive = subprocess.check_output(["git", "-C", Path(__file__).resolve().parents[2], "archive", commit])
+    archive = subprocess.check_output(["git", "-C", _TOP, "archive", commit])
     subprocess.run(["tar", "-x", "-C", tree], check=True, input=archive)
     return tree
+
+
+def cached_collections(commit: str) -> Path:
+    """Return such a directory in the virtual environment. With a constant path, Ansible compiles its code only once."""
+    name = subprocess.check_output(["git", "-C", _TOP, "rev-parse", "--verify", commit], text=True).strip()
+    collections = Path(sys.prefix, "commits", name)
+    collections.parent.mkdir(exist_ok=True)
+    with open(collections.parent / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (collections / "complete").exists():
+            shutil.rmtree(collections, ignore_errors=True)
+            export_collection(name, collections)
+            (collections / "complete").touch()
+    return collections

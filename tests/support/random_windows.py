@@ -10,6 +10,7 @@ from itertools import product
 
 from support.builders import endpoint, endpoint_slice, service
 from support.window_network import (
+    ALL_PODS,
     CLIENT,
     DISTANT,
     FAR,
@@ -23,6 +24,7 @@ from support.window_network import (
     TARGET_PORTS,
     VERSIONS,
     Attempt,
+    pods_on,
     version_of,
 )
 
@@ -35,13 +37,14 @@ SERVICE_RANGES = ["10.96.0.0/12", "fd00:96::/108"]
 RANGES = [*SERVICE_RANGES, "10.96.0.0/24", "203.0.113.0/24", "203.0.113.0/25", "2001:db8:9::/64"]
 BALANCER_RANGES = ["198.51.100.128/25", "2001:db8:b::/64"]
 SERVICES = ["web", "shop", "mail"]
-ENDPOINTS = {**{pod: addresses for pod, (_node, addresses) in PODS.items()}, "neighbour": NEIGHBOUR, "distant": DISTANT}
+ENDPOINTS = {**{pod: addresses for pod, (_node, addresses) in ALL_PODS.items()},
+             "neighbour": NEIGHBOUR, "distant": DISTANT}
 _PORTS = (80, 8000)
 NODE_PORT_NETWORKS = [["0.0.0.0/0", "::/0"], ["192.0.2.0/24", "2001:db8:1::/64"], ["172.20.0.0/24", "fd00:20::/64"]]
 #: Drift gives this address an endpoint.
 STRAY = "10.96.0.99"
 #: The values of each setting of a Service. A number selects one of two addresses or ports.
-_SETTINGS = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": [None, *ENDPOINTS],
+_SETTINGS = {"port": _PORTS, "type": ("ClusterIP", "NodePort", "LoadBalancer"), "endpoint": (None,),
              "target": TARGET_PORTS, "suffix": ("", "-v2"), "families": (VERSIONS, (4,), (6,)), "cluster_ip": (0, 1),
              "node_port": (0, 1), "balancer": (0, 1), "port_name": ("http", "www"), "affinity": (0, 60, 90),
              "health_check": (0, 1), "ip_mode": ("VIP", "Proxy"),
@@ -52,21 +55,21 @@ def cluster_ip(name, version, choice=0):
     return f"{'10.96.0.' if version == 4 else 'fd00:96::'}{20 + 10 * choice + SERVICES.index(name)}"
 
 
-def balancer_ips(name, choices=(0,)):
+def balancer_ips(name, choices=(0,), nodes=NODES):
     """Return the addresses of a load balancer, each with the node that the router sends it to."""
     return {f"{prefix}{130 + 10 * SERVICES.index(name) + 4 * choice + number}": host for choice in choices
-            for prefix in ("198.51.100.", "2001:db8:b::") for number, host in enumerate(NODES)}
+            for prefix in ("198.51.100.", "2001:db8:b::") for number, host in enumerate(nodes)}
 
 
 def node_port(name, choice=0):
     return 30020 + 10 * choice + SERVICES.index(name)
 
 
-def attempts():
+def attempts(fleet=NODES):
     yield Attempt("neighbour", NEIGHBOUR[4], FAR_UPPER, 80)
     for version in VERSIONS:
-        pods = [(pod, addresses[version]) for pod, (_node, addresses) in PODS.items()]
-        nodes = [(name, addresses[version]) for name, addresses in NODES.items()]
+        pods = [(pod, addresses[version]) for pod, (_node, addresses) in pods_on(fleet).items()]
+        nodes = [(name, addresses[version]) for name, addresses in fleet.items()]
         outside = ("outside", CLIENT[version])
         hosts = [*(addresses[version] for addresses in (FAR, CLIENT, DISTANT, NEIGHBOUR)), *dict(pods).values()]
         yield from (Attempt(*client, host, 80) for client in pods + nodes for host in hosts if host != client[1])
@@ -76,27 +79,27 @@ def attempts():
                     if version_of(address) == version)
         yield Attempt("neighbour", NEIGHBOUR[version], FAR[version], 80)
         for name, choice in product(SERVICES, (0, 1)):
-            yield from _service_attempts(name, choice, version, pods + nodes)
-    yield from (Attempt(pod, addresses[4], STRAY, 80) for pod, (_node, addresses) in PODS.items())
+            yield from _service_attempts(name, choice, version, pods + nodes, fleet)
+    yield from (Attempt(pod, addresses[4], STRAY, 80) for pod, (_node, addresses) in pods_on(fleet).items())
 
 
-def _service_attempts(name, choice, version, inside):
-    balancers = [address for address in balancer_ips(name, [choice]) if version_of(address) == version]
+def _service_attempts(name, choice, version, inside, fleet):
+    balancers = [address for address in balancer_ips(name, [choice], fleet) if version_of(address) == version]
     for port in _PORTS:
         yield from (Attempt(*client, cluster_ip(name, version, choice), port, name) for client in inside)
         yield from (Attempt("outside", client[version], address, port, name) for client in (CLIENT, DISTANT)
                     for address in balancers)
         yield from (Attempt(*client, address, port, name) for client in inside for address in balancers
-                    if node_of(client[0]) == balancer_ips(name, [choice])[address])
-    for host in NODES:
+                    if node_of(client[0]) == balancer_ips(name, [choice], fleet)[address])
+    for host in fleet:
         own = [client for client in inside if node_of(client[0]) == host]
-        for addresses, client in ((NODES, ("outside", CLIENT[version])), (ON_ETH1, ("storage", STORAGE[version]))):
+        for addresses, client in ((fleet, ("outside", CLIENT[version])), (ON_ETH1, ("storage", STORAGE[version]))):
             yield from (Attempt(*each, addresses[host][version], node_port(name, choice), name)
                         for each in (client, *own))
 
 
 def node_of(client):
-    return PODS[client][0] if client in PODS else client
+    return ALL_PODS[client][0] if client in ALL_PODS else client
 
 
 def _services():
@@ -107,6 +110,10 @@ def _services():
 @dataclass
 class Inventory:
     """What an operator edits. With the defaults, all connections to port 80 work."""
+
+    #: The nodes of the network, and what an edit can make the endpoint of a Service.
+    fleet = NODES
+    endpoints = (None, *PODS, "neighbour", "distant")
 
     pools: dict = field(default_factory=lambda: dict.fromkeys(POOLS, True))
     ranges: set = field(default_factory=lambda: {*SERVICE_RANGES, BALANCER_RANGES[0]})
@@ -139,7 +146,8 @@ class Inventory:
         return self.is_misleading or not has_all_pools or bool(self.interface)
 
     def routes(self):
-        return {**{address: host for name in SERVICES for address, host in balancer_ips(name, (0, 1)).items()},
+        return {**{address: host for name in SERVICES
+                   for address, host in balancer_ips(name, (0, 1), self.fleet).items()},
                 **{address: host for address, (host, _pod) in self.floating.items()}}
 
     def options(self, host):
@@ -157,7 +165,7 @@ class Inventory:
                           for number, (cidr, masquerades) in enumerate(pools.items())],
                 "interface_filter": self.interface,
                 "nat_outgoing_address": SECOND[host] if self.source == "second" else self.source},
-            "floating_ip": {"mappings": [{"external": address, "internal": PODS[pod][1][version_of(address)]}
+            "floating_ip": {"mappings": [{"external": address, "internal": ALL_PODS[pod][1][version_of(address)]}
                                          for address, (owner, pod) in self.floating.items() if owner == host]},
             "service_loop_block": {"cidrs": sorted(self.ranges), "action": self.action}}
 
@@ -200,10 +208,10 @@ class Inventory:
         return f"{'block' if network in self.ranges else 'unblock'} {network}"
 
     def _floating_ip(self, chance):
-        address, pod = chance.choice(FLOATING_IPS), chance.choice([None, None, *PODS])
+        address, pod = chance.choice(FLOATING_IPS), chance.choice([None, None, *pods_on(self.fleet)])
         self.floating.pop(address, None)
         if pod:
-            self.floating[address] = PODS[pod][0], pod
+            self.floating[address] = ALL_PODS[pod][0], pod
         return f"floating IP {address} to {pod}"
 
     def _edit_service(self, chance):
@@ -213,7 +221,8 @@ class Inventory:
         if name == "mail" and key in ("type", "families", "ip_mode", "other_proxy"):
             key = "port"
         settings = self.services[name]
-        settings[key] = chance.choice([value for value in _SETTINGS[key] if value != settings[key]])
+        values = self.endpoints if key == "endpoint" else _SETTINGS[key]
+        settings[key] = chance.choice([value for value in values if value != settings[key]])
         return f"Service {name}: {key} {settings[key]}"
 
     def _mistake(self, chance):
@@ -274,13 +283,13 @@ class Inventory:
         return fields
 
     def _external_addresses(self, name, choice):
-        return [address for address in balancer_ips(name, [choice])
+        return [address for address in balancer_ips(name, [choice], self.fleet)
                 if version_of(address) in self.services[name]["families"]]
 
     def _slice(self, name, version):
         settings = self.services[name]
         target = settings["endpoint"]
-        host = PODS[target][0] if target in PODS else "other"
+        host = ALL_PODS[target][0] if target in ALL_PODS else "other"
         endpoints = [endpoint(ENDPOINTS[target][version], node=host, ready=True)] if target else []
         return endpoint_slice(*endpoints, name=f"{name}-{version}", service_name=self.name_of(name),
                               port=settings["target"], port_name=settings["port_name"], address_type=f"IPv{version}")

@@ -24,7 +24,9 @@ for path in /etc /var; do
     mkdir -p /run/overlay$path/{upper,work}
     mount -t overlay -o "lowerdir=$path,upperdir=/run/overlay$path/upper,workdir=/run/overlay$path/work" overlay $path
 done
-rm -rf /var/lib/nodenet
+rm -rf /var/lib/nodenet /etc/hostname
+cat /proc/sys/kernel/random/uuid >/run/boot_id
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 
 mkdir -p /run/lock /run/new/{tmp,dev/{pts,shm}}
 cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} /run/new/dev
@@ -42,9 +44,14 @@ mount --rbind /run/new/tmp /tmp
 for path in {/etc,/lib,/usr/lib,/usr/local/lib}/systemd/system{,-generators}; do
     [ ! -d "$path" ] || mount -t tmpfs -o mode=755 tmpfs "$path"
 done
-for target in sysinit basic multi-user network-online; do
+# What a machine keeps for its next boot
+for path in /var/lib /etc/systemd/system; do
+    [ ! -d "$folder/$name.disk$path" ] || mount --bind "$folder/$name.disk$path" $path
+done
+for target in sysinit basic multi-user network-online timers; do
     printf '[Unit]\nDescription=%s\n' $target >/lib/systemd/system/$target.target
 done
+echo Wants=timers.target >>/lib/systemd/system/multi-user.target
 mkdir /lib/systemd/system/service.d
 printf '[Service]\nStandardOutput=append:%s\n' "$folder/$name.log" >/lib/systemd/system/service.d/log.conf
 

@@ -12,12 +12,12 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def wait_until(condition: Callable[[], T], what: str, seconds: float = 120) -> T:
+def wait_until(condition: Callable[[], T], what: str, seconds: float = 120, longest_pause: float = 0.25) -> T:
     """Return the first result of ``condition`` that is true. ``what`` describes it in the failure message."""
     start = time.monotonic()
     while not (result := condition()):
         waited = time.monotonic() - start
         assert waited < seconds, f"waited {seconds} seconds in vain until {what}"
         # Many conditions start a program, so a long wait asks less often.
-        time.sleep(min(0.02 + waited / 20, 0.25))
+        time.sleep(min(0.02 + waited * longest_pause / 5, longest_pause))
     return result

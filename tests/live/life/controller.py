@@ -1,0 +1,92 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The controller of a life: the repository of its operators, and their runs of ``ansible-playbook``."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import suppress
+from pathlib import Path
+
+from live.life.settings import NULLABLE
+from support.ansible_cli import run_ansible
+from support.commits import cached_collections
+from support.playbooks import PlaybookRun
+
+#: Keeps the guard armed until the test writes the probe's exit code.
+_PROBE = 'touch "$0.probing"; until [ -s "$0.code" ]; do sleep 0.2; done; exit "$(cat "$0.code")"'
+_LONGEST_RUN = 600
+_ROLE = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}
+#: roles/node/README.md, "Review": a play that cannot look ahead needs this one before it.
+_FIRST_PLAY = {"hosts": "nodes", "gather_facts": False,
+               "tasks": [{"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}]}
+
+
+class LifeController:
+    def __init__(self, folder, log):
+        self._top, self.folder, self._log, self._count = folder, folder / "controller", log, 0
+        #: The commit of the collection. Empty for this checkout.
+        self.commit = ""
+        (self.folder / "reports").mkdir(parents=True)
+        for name, plays in (("site", [_ROLE]), ("serial", [_FIRST_PLAY, {**_ROLE, "serial": 1}])):
+            (self.folder / f"{name}.yml").write_text(json.dumps(plays))
+        self.variables = {
+            "ansible_pipelining": True, "ansible_become": False, "node_cluster": "cluster.json",
+            "node_calico_nat": True, "node_prerequisites": False, "node_refuse": ["losses"],
+            "nodenet_dir": str(self.folder / "reports"), "nodenet_serial": [1, "100%"],
+            "kube_nat_localhost_nodeports": False, "calico_nat_host_ips": False,
+            "nodenet_probes": [{"name": "the test", "retries": 0,
+                                "command": ["sh", "-c", _PROBE, f"{folder}/{{{{ inventory_hostname }}}}"]}],
+            # A step starts the healer's service, so that a replay has the same order of events.
+            "persistence_heal_interval": 3600,
+            "follow_kubeconfig": str(folder / "pki/kubeconfig"), "follow_token": "token-{{ inventory_hostname }}",
+            "follow_check_credentials": False, "follow_sync_period": 10}
+
+    def write_inventory(self, model, machines, **by_host):
+        null = {NULLABLE[model.null]: None} if model.null else {}
+        hosts = {host: {**machines[host].variables, **model.settings.variables(host), **null, **by_host.get(host, {})}
+                 for host in model.members}
+        (self.folder / "inventory.yml").write_text(json.dumps({"nodes": {"hosts": hosts, "vars": self.variables}}))
+
+    def report(self, name):
+        """Return the content of a JSON file in ``nodenet_dir``; None if it does not exist."""
+        path = self.folder / "reports" / name
+        return json.loads(path.read_text()) if path.exists() else None
+
+    def run(self, playbook, *options, meanwhile=None, probe=lambda _host: 0):
+        """Run a playbook. ``meanwhile`` is called twice a second. ``probe`` returns the exit code for a host."""
+        collections = cached_collections(self.commit) if self.commit else ""
+        for path in self._top.glob("*.code"):
+            path.unlink()
+        command, start = ["ansible-playbook", "-i", "inventory.yml", playbook, *options], time.monotonic()
+        with ThreadPoolExecutor(1) as pool:
+            running = pool.submit(run_ansible, *command, folder=self.folder, collections=str(collections))
+            try:
+                while not wait([running], 0.5).done:
+                    assert time.monotonic() < start + _LONGEST_RUN, f"{playbook} does not end"
+                    if meanwhile:
+                        meanwhile()
+                    for path in sorted(self._top.glob("*.probing")):
+                        path.unlink()
+                        path.with_suffix(".code").write_text(str(probe(path.stem)))
+            except BaseException:
+                self.kill()
+                raise
+        done, self._count = running.result(), self._count + 1
+        (self._top / f"run-{self._count}.log").write_text(done.stdout + done.stderr)
+        self._log(f"#   {shlex.join(command)}: exit {done.returncode} after {time.monotonic() - start:.0f} s, "
+                  f"run-{self._count}.log")
+        return PlaybookRun(done.returncode, done.stdout, done.stderr)
+
+    def kill(self):
+        """Kill Ansible and its workers, which have sessions of their own."""
+        for process in Path("/proc").glob("[0-9]*"):
+            with suppress(OSError):
+                if (process / "cwd").readlink() == self.folder and b"ansible_cli" in (process / "cmdline").read_bytes():
+                    os.kill(int(process.name), signal.SIGKILL)

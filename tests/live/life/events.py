@@ -1,0 +1,145 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps of a life that are no part of a change window: what happens to the cluster and to its nodes."""
+
+from __future__ import annotations
+
+from live.life.fleet_model import NodeModel
+from live.life.machine import FOLLOWER
+from live.life.traffic_model import Rules, node_port_networks
+from support.waiting import wait_until
+
+#: What must be true of a node for each step that names one.
+PRECONDITIONS = {
+    "join": lambda node: not node.is_member,
+    "leave": lambda node: node.is_member,
+    "down": lambda node: node.is_up,
+    "up": lambda node: node.is_member and not node.is_up,
+    "reboot": lambda node: node.is_up,
+    # kube-proxy notices a flush only after 30 seconds.
+    "flush": lambda node: node.is_up and not node.has_kube_proxy,
+    "heal": lambda node: node.is_up and node.is_flushed,
+    "follow": lambda node: node.is_up and (node.follower != "running" or node.is_old),
+    "kill_follower": lambda node: node.is_up and node.follower == "running",
+    "stop_follower": lambda node: node.is_up and node.follower == "running",
+    "lock_out": lambda node: node.is_followed,
+    "let_in": lambda node: node.is_up and node.is_locked_out,
+    "start_kube_proxy": lambda node: node.is_up and not node.has_kube_proxy,
+    "stop_kube_proxy": lambda node: node.has_kube_proxy}
+
+
+def is_possible(model, step, host):
+    is_last = step in ("leave", "down") and model.rules().keys() == {host}
+    return PRECONDITIONS[step](model.nodes[host]) and not is_last
+
+
+class Events:
+    """Each public method is a step."""
+
+    def __init__(self, world):
+        self._world, self._model, self._nodes, self._machines = world, world.model, world.model.nodes, world.machines
+
+    def edit(self, **values):
+        self._model.settings.assign(values)
+        self._world.cluster.set_services(self._model.settings)
+
+    def null(self, variable):
+        self._model.null = variable
+
+    def value_returns(self):
+        self._model.null = ""
+
+    def verify(self):
+        if not self._model.null:
+            self._world.audit(self._model.members)
+
+    def join(self, host):
+        self._world.cluster.add_node(host)
+        self._nodes[host] = NodeModel()
+        self._machines[host].boot()
+        self._world.export()
+
+    def leave(self, host):
+        if self._nodes[host].is_up:
+            self.down(host)
+        self._world.cluster.delete_node(host)
+        self._machines[host].erase_disk()
+        self._nodes[host] = NodeModel(is_member=False, is_up=False)
+
+    def down(self, host):
+        self._machines[host].shut_down()
+        self._nodes[host].is_up = self._nodes[host].has_kube_proxy = False
+
+    def up(self, host):
+        node = self._nodes[host]
+        self._machines[host].boot()
+        node.is_up, node.follower = True, node.follower and "running"
+        node.is_loading = node.is_locked_out
+        node.restore()
+
+    def reboot(self, host):
+        self.down(host)
+        self.up(host)
+
+    def flush(self, host):
+        node = self._nodes[host]
+        self._machines[host].flush()
+        node.rules, node.is_flushed = Rules(), node.stored != Rules()
+        if node.follower == "running":
+            node.restore()
+
+    def heal(self, host):
+        self._machines[host].system.exec("systemctl", "start", "nodenet-heal.service")
+        self._nodes[host].restore()
+
+    def follow(self, host):
+        node = self._nodes[host]
+        self._world.run("metal.nodenet.follow", f"--limit={host}").ok()
+        node.follower, node.is_old, node.is_loading = "running", False, node.is_locked_out
+        if node.is_flushed:
+            node.restore()
+
+    def kill_follower(self, host):
+        system = self._machines[host].system
+        before = system.last_restart(FOLLOWER)
+        system.exec("systemctl", "kill", "--signal=KILL", FOLLOWER)
+        wait_until(lambda: system.last_restart(FOLLOWER)[1] > before[1], "systemd has started the follower again")
+        self._nodes[host].is_loading = self._nodes[host].is_locked_out
+
+    def stop_follower(self, host):
+        self._machines[host].system.exec("systemctl", "stop", FOLLOWER)
+        self._nodes[host].follower = "stopped"
+
+    def lock_out(self, host):
+        self._authorize(host, False)
+
+    def let_in(self, host):
+        self._authorize(host, True)
+
+    def _authorize(self, host, may_read):
+        def has_noticed():
+            outdated = (machine.status()["follow"] or {}).get("outdated", {})
+            return not outdated if may_read else {"Service", "EndpointSlice"} <= outdated.keys()
+
+        node, machine = self._nodes[host], self._machines[host]
+        self._world.cluster.authorize(host, may_read)
+        machine.balancer.cut()
+        # The next write restarts the follower of the previous release.
+        node.is_locked_out, node.is_loading = not may_read, node.is_old and not may_read
+        if node.follower == "running":
+            wait_until(has_noticed, "the follower has noticed its rights", longest_pause=3)
+
+    def start_kube_proxy(self, host):
+        node = self._nodes[host]
+        if node.is_flushed:
+            self.heal(host)
+        # It gets the options of the node's rules. It has no limit for external IPs.
+        options = node.rules if node.rules.mode else Rules.of(self._model.settings, host, None)
+        node.rules = node.rules._replace(mode=options.mode, node_ports=node_port_networks(options), allowed=None)
+        self._machines[host].start_kube_proxy(node.rules.mode, node.rules.node_ports)
+        node.has_kube_proxy = True
+
+    def stop_kube_proxy(self, host):
+        self._machines[host].system.exec("systemctl", "stop", "kube-proxy")
+        self._nodes[host].has_kube_proxy = False

@@ -1,0 +1,169 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What each node must have after the steps so far, by the manual. It uses no code of the collection."""
+
+from __future__ import annotations
+
+import copy
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from live.life.settings import Settings
+from live.life.traffic_model import MODULES, Objects, Rules, predict
+from support.window_network import ALL_NODES
+
+PROXY = MODULES["kube_nat_chains"]
+
+
+class Undo(NamedTuple):
+    """The state of a node before a run with a guard."""
+
+    run: int
+    rules: Rules
+    stored: Rules
+    #: Those whose settings the run has changed, and no role since.
+    modules: set
+    has_followed_objects: bool
+
+
+@dataclass
+class NodeModel:
+    is_member: bool = True
+    is_up: bool = True
+    #: In the kernel, and what a restore makes of the disk.
+    rules: Rules = Rules()
+    stored: Rules = Rules()
+    #: ``running``, ``stopped``, or empty if it is not installed.
+    follower: str = ""
+    is_locked_out: bool = False
+    #: Whether the follower has started while it was locked out.
+    is_loading: bool = False
+    #: Whether the objects in ``stored`` are the follower's, and not those of an export.
+    has_followed_objects: bool = False
+    has_kube_proxy: bool = False
+    is_flushed: bool = False
+    #: After the rollback of a handover: the objects that the rules may have in place of those before it.
+    other_objects: Objects | None = None
+    #: Whether its agent is that of the previous release.
+    is_old: bool = False
+    #: The newest run that has armed a guard here.
+    last_run: int = 0
+    undo: Undo | None = None
+    has_later_changes: bool = False
+    has_failed_attempt: bool = False
+
+    @property
+    def shares_objects(self):
+        return self.is_up and self.follower == "running" and not self.is_locked_out
+
+    @property
+    def is_followed(self):
+        return self.shares_objects and self.stored.objects is not None and not self.has_kube_proxy
+
+    def restore(self):
+        self.rules = self.stored.taking(self.rules, PROXY) if self.has_kube_proxy else self.stored
+        self.is_flushed = False
+
+
+@dataclass
+class FleetModel:
+    settings: Settings = field(default_factory=Settings)
+    nodes: dict = field(default_factory=lambda: {host: NodeModel() for host in ALL_NODES})
+    pod: int = 1
+    export: Objects | None = None
+    #: The key of ``NULLABLE`` whose variable is null.
+    null: str = ""
+    runs: int = 0
+
+    @property
+    def objects(self):
+        return Objects(copy.deepcopy(self.settings.services), self.pod)
+
+    @property
+    def members(self):
+        return [host for host, node in self.nodes.items() if node.is_member]
+
+    def rules(self, hosts=ALL_NODES):
+        """Return the rules of those hosts that are up."""
+        return {host: self.nodes[host].rules for host in hosts if self.nodes[host].is_up}
+
+    @property
+    def off(self):
+        return [host for host, node in self.nodes.items() if not node.is_up]
+
+    def connections(self):
+        return predict(self.rules(), self.off)
+
+    def follow(self):
+        """Let the followers and kube-proxies catch up with the cluster."""
+        for node in self.nodes.values():
+            if node.has_kube_proxy:
+                node.rules = node.rules._replace(objects=self.objects)
+            elif node.is_followed:
+                node.stored, node.has_followed_objects = node.stored._replace(objects=self.objects), True
+                node.restore()
+
+    def desired(self, hosts):
+        """Return the rules that a write gives to those hosts that are up."""
+        desired = {}
+        for host in self.rules(hosts):
+            node = self.nodes[host]
+            # docs/follow.md, "Changes on a followed node": without a working follower, a run uses the export.
+            desired[host] = Rules.of(self.settings, host, self.objects if node.shares_objects else self.export)
+            if self.null:
+                desired[host] = desired[host].taking(node.stored, [self.null])
+        return desired
+
+    def lacks_input(self, host):
+        """Return whether a null or an incomplete export would take something away from a node."""
+        node = self.nodes[host]
+        had_dns = any(rules.objects and rules.objects.has_dns for rules in (node.rules, node.stored))
+        loses_dns = had_dns and not self.desired([host])[host].objects.has_dns
+        return loses_dns or bool(self.null and getattr(node.stored, self.null))
+
+    def write(self, host, rules, has_guard):
+        node = self.nodes[host]
+        changed = {module for module, fields in MODULES.items() for old in (node.rules, node.stored)
+                   if old.taking(rules, fields) != old}
+        if has_guard:
+            node.undo = Undo(self.runs, node.rules, node.stored, changed, node.has_followed_objects)
+        elif node.undo:
+            node.undo.modules.difference_update(changed)
+        node.has_later_changes = not has_guard
+        if "kube_nat_chains" in changed:
+            node.has_followed_objects = node.shares_objects
+        node.rules = node.stored = rules
+        node.is_flushed = node.is_old = False
+
+    def arm(self, hosts):
+        """Begin a run that arms guards on these hosts."""
+        self.runs += 1
+        for host, node in self.nodes.items():
+            node.has_failed_attempt = False
+            if host in hosts:
+                node.last_run = self.runs
+
+    def undone_by_rollback(self):
+        """Return the nodes that have the newest run. docs/runbook.md, "Select the run", has the cases without any."""
+        nodes = [self.nodes[host] for host in self.members]
+        if any(node.has_failed_attempt or not node.is_up for node in nodes):
+            return []
+        newest = max(node.last_run for node in nodes)
+        return [node for node in nodes if node.undo and node.undo.run == newest]
+
+    def roll_back(self, node):
+        undo, node.undo = node.undo, None
+        fields = {name for module in undo.modules for name in MODULES[module]}
+        # docs/follow.md, "Changes on a followed node": a rollback restores the old options with the present endpoints.
+        if node.has_followed_objects and undo.stored.objects:
+            stored = undo.stored._replace(objects=node.stored.objects)
+            undo = undo._replace(rules=undo.rules.taking(stored, PROXY), stored=stored)
+        elif "objects" in fields:
+            if node.has_followed_objects and undo.rules.objects:
+                node.other_objects = node.stored.objects
+            node.has_followed_objects = undo.has_followed_objects
+        node.stored = node.stored.taking(undo.stored, fields)
+        node.rules = node.rules.taking(undo.rules, fields - set(PROXY) if node.has_kube_proxy else fields)
+        node.is_flushed = any(getattr(node.stored, name) and not getattr(node.rules, name)
+                              for name in ("mode", "action", "interface"))

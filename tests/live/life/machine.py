@@ -1,0 +1,103 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A node of a life: systemd, a disk that outlasts a reboot, a firewall, and at times the real kube-proxy."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from contextlib import ExitStack
+from http.client import HTTPException, HTTPResponse
+
+from live.binaries import binary
+from live.life.traffic_model import NUMBERED_PODS
+from support.balancer import balancer
+from support.cluster_api import HOST, PORT
+from support.foreign import FOREIGN
+from support.systemd_machine import SITE, systemd_machine
+from support.waiting import wait_until
+from support.window_network import ALL_PODS
+
+FOLLOWER = "nodenet-follow.service"
+_FIREWALL = FOREIGN.replace("DROP [0:0]", "ACCEPT [0:0]")
+_TABLE = "table inet firewall { chain input { type filter hook input priority 5; tcp dport 23 drop; }; }"
+
+
+class LifeMachine:
+    def __init__(self, stack, name, network, cluster, folder):
+        self.name, self.network, self._folder = name, network.hosts[name], folder
+        self._power = stack.enter_context(ExitStack())
+        #: As with kubespray, the node reaches the API server through a balancer on its own loopback address.
+        self.balancer = stack.enter_context(balancer(self.network.listen(HOST, PORT),
+                                                     lambda: cluster.host.connect(HOST, PORT)))
+        pod = f"pod{name[-1]}-244"
+        network.hosts[pod].exec("sysctl", "-qw", "net.ipv6.ip_nonlocal_bind=1")
+        for version, pods in NUMBERED_PODS.items():
+            network.hosts[pod].ip("route", "add", "local", str(pods), "dev", "lo")
+            self.network.ip("route", "add", str(pods), "via", ALL_PODS[pod][1][version], "dev", f"cali{pod}")
+        self.erase_disk()
+        self.boot()
+
+    def erase_disk(self):
+        shutil.rmtree(disk := self._folder / f"{self.name}.disk", ignore_errors=True)
+        for path in ("var/lib", "etc/systemd/system/service.d"):
+            (disk / path).mkdir(parents=True)
+        (disk / "etc/systemd/system/service.d/site.conf").write_text(f"[Service]\nEnvironment=PYTHONPATH={SITE}\n")
+
+    def boot(self):
+        self.flush()
+        self.system = self._power.enter_context(systemd_machine(self.name, self.network, self._folder))
+        self.variables = self.system.host_variables()
+
+    def shut_down(self):
+        """Stop all programs. The node drops all packets then, and Ansible cannot reach it."""
+        self.system.exec("systemctl", "stop", "nodenet-follow*")
+        self._power.close()
+        self.flush()
+        chains = " ".join(f"chain {hook} {{ type filter hook {hook} priority -300; meta l4proto tcp drop; }};"
+                          for hook in ("prerouting", "output"))
+        self.network.exec("nft", f"table inet off {{ {chains} }}")
+        self.network.exec("ipset", "destroy")
+        (self._folder / f"enter-{self.name}").write_text("#!/bin/sh\necho No route to host >&2; exit 255\n")
+
+    def flush(self):
+        """Reload the firewall, which removes all other rules."""
+        self.network.exec("nft", f"flush ruleset; {_TABLE}")
+        self.network.load("ipv4", _FIREWALL)
+        self.network.load("ipv6", re.sub(r"(?m)^.*\d+\.\d+\.\d+\.\d+.*\n", "", _FIREWALL))
+        self.firewall = self.foreign_rules()
+
+    def foreign_rules(self):
+        lines = "".join(self.network.saves().values()).splitlines()
+        ours = r'^[:*]|^COMMIT|^-A (KUBE|cali)-|-j KUBE-[A-Z-]+$|"cali:'
+        return [*(line for line in lines if not re.search(ours, line)),
+                self.network.exec("nft", "list table inet firewall")]
+
+    def status(self):
+        """Return what the command ``status`` of the node agent prints."""
+        return json.loads(self.system.exec("env", f"PYTHONPATH={SITE}", "python3",
+                                           "/var/lib/nodenet/agent/nodenet.pyz", "status"))
+
+    def start_kube_proxy(self, mode, node_ports):
+        self.system.exec("systemctl", "stop", "kube-proxy*")
+        if not (self._folder / "kube-proxy").exists():
+            shutil.copy(binary("kube-proxy"), self._folder)
+        self.system.exec(
+            "systemd-run", "--unit=kube-proxy", "--collect", f"{self._folder}/kube-proxy", f"--proxy-mode={mode}",
+            f"--kubeconfig={self._folder}/pki/kubeconfig", "--conntrack-max-per-core=0", "--oom-score-adj=0",
+            f"--nodeport-addresses={','.join(node_ports)}", "--cluster-cidr=10.244.0.0/15,fd00:244::/31",
+            "--iptables-localhost-nodeports=false", "--metrics-bind-address=127.0.0.1:10248")
+        synced = re.compile(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds.* [1-9]", re.MULTILINE)
+        wait_until(lambda: len(synced.findall(self.get(HOST, 10248, "/metrics")[1])) == 2, "kube-proxy has written")
+
+    def get(self, address, port, path="/healthz"):
+        """Return status and body of a response on the node. The status is 0 if the port is closed."""
+        try:
+            with self.network.connect(address, port) as connection, HTTPResponse(connection) as response:
+                connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+                response.begin()
+                return response.status, response.read().decode()
+        except (OSError, HTTPException):
+            return 0, ""

@@ -1,0 +1,122 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A step as a line of text, and the random choice of the next one."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from contextlib import suppress
+from typing import NamedTuple
+
+from live.life.events import PRECONDITIONS, is_possible
+from live.life.settings import NULLABLE
+from live.life.windows import FAULTS
+from support.window_network import ALL_NODES, pods_on
+
+
+class LifeStep(NamedTuple):
+    """Such as ``write way=apply pin=true``. With ``pods=before`` or ``pods=during``, a rolling update goes on."""
+
+    name: str
+    arguments: dict
+
+    def __str__(self):
+        return shlex.join([self.name, *(
+            f"{key}={value if isinstance(value, str) else json.dumps(value, separators=(',', ':'))}"
+            for key, value in self.arguments.items())])
+
+    def kinds(self):
+        """Yield what the statistics count."""
+        yield self.name
+        for key, value in self.arguments.items():
+            if key == "pods":
+                yield f"pods move {value} a step"
+            elif self.name != "edit" and value and key not in ("host", "victim"):
+                yield f"{self.name} {key}={value}" if isinstance(value, str) else f"{self.name} {key}"
+
+
+def parse(text):
+    """Return the steps in the lines of a text. ``#`` begins a comment."""
+    steps = []
+    for name, *words in filter(None, (shlex.split(line, comments=True) for line in text.splitlines())):
+        arguments = dict(word.split("=", 1) for word in words)
+        for key, value in arguments.items():
+            with suppress(ValueError):
+                arguments[key] = json.loads(value)
+        steps.append(LifeStep(name, arguments))
+    return steps
+
+
+def first_step(chance):
+    absent, proxied = chance.choice([[], [], ["node3"]]), chance.choice([[], [], [], ["node2"]])
+    return LifeStep("begin", {
+        "mode": chance.choice(["iptables", "nftables"]), "dataplane": chance.choice(["iptables", "nftables"]),
+        "current_endpoints": chance.random() < 0.4, "upgrade": chance.random() < 0.25, "absent": absent,
+        "followed": [host for host in ALL_NODES if host not in absent and chance.random() < 0.4],
+        "proxied": proxied, "way": chance.choice(["role", "apply"])})
+
+
+def next_step(chance, model, windows, last):
+    """Return any step that is possible. Those that operators take after the last one are more likely."""
+    weights = _weights(model, windows, last)
+    hosts = {name: [host for host in ALL_NODES if is_possible(model, name, host)] for name in PRECONDITIONS}
+    names = [name for name in weights if hosts.get(name, True)]
+    [name] = chance.choices(names, [weights[name] for name in names])
+    arguments = {}
+    if name in hosts:
+        arguments = {"host": chance.choice(hosts[name])}
+    elif name == "edit":
+        arguments = _edit(chance, model, windows)
+    elif name == "null":
+        arguments = {"variable": chance.choice(["allowed", *NULLABLE])}
+    elif name in ("review", "write"):
+        arguments = _run(chance, model, windows, name)
+    if pods := chance.choice(["", "before", "during" if name in ("review", "write", "rollback") else "before"]):
+        arguments["pods"] = pods
+    return LifeStep(name, arguments)
+
+
+def _weights(model, windows, last):
+    weights = {**dict.fromkeys(PRECONDITIONS, 2), "leave": 1, "join": 8, "up": 16, "let_in": 4, "lock_out": 4,
+               "stop_kube_proxy": 12, "heal": 6, "edit": 16, "review": 4, "write": 12, "rollback": 3, "verify": 2,
+               "null": 3}
+    if model.null:
+        weights.update(null=0, verify=0, value_returns=4 if last.name == "null" else 40)
+    if last.name in ("edit", "join", "null", "down", "stop_kube_proxy"):
+        weights.update(edit=4, review=8 if windows.last_review else 40, write=30)
+    elif last.name == "review":
+        weights.update(write=70, edit=24, review=0)
+    elif last.name == "write":
+        weights.update(rollback=30 if last.arguments["way"] == "apply" or windows.outcome != "written" else 6)
+    return weights
+
+
+def _edit(chance, model, windows):
+    """Return random edits, or the move of a pod: if possible, one of a Service whose loss was just reviewed."""
+    subjects = " ".join(windows.last_review.subjects) if windows.last_review else ""
+    reviewed = [name for name in model.settings.services if name in subjects]
+    if chance.random() < (0.6 if reviewed else 0.15):
+        name = chance.choice(reviewed or list(model.settings.services))
+        return {f"{name}.endpoint": chance.choice([None, None, *pods_on(model.rules())])}
+    return model.settings.random_edits(chance)
+
+
+def _run(chance, model, windows, name):
+    is_reviewed = name == "write" and windows.last_review
+    arguments = {"way": chance.choice(["role", "plan"] if name == "review" else ["role", "role", *["apply"] * 3]),
+                 "export": chance.choices(["new", "old", "incomplete"], [12, 10 if is_reviewed else 2, 1])[0]}
+    usable = [host for host in model.rules() if not model.nodes[host].has_kube_proxy]
+    if usable and usable != model.members and chance.random() < 0.5:
+        arguments["limit"] = usable
+    elif chance.random() < 0.25:
+        arguments["limit"] = sorted(chance.sample(model.members, max(1, len(model.members) - chance.randint(1, 2))))
+    if name == "review":
+        return arguments
+    arguments.update(serial=chance.random() < 0.25, accept=chance.choice(["", "", "all", "no_gate"]))
+    if is_reviewed:
+        arguments.update(pin=chance.random() < 0.5, accept=chance.choice(["", "names", "all", *["printed"] * 4]))
+    if arguments["way"] == "apply" and chance.random() < 0.4:
+        arguments.update(fault=chance.choice(FAULTS), victim=chance.choice(arguments.get("limit", model.members)))
+    return {key: value for key, value in arguments.items() if value}

@@ -1,0 +1,263 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps of a life that are parts of a change window: review, write and rollback, each with its checks."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from typing import NamedTuple
+
+from live.life.traffic_model import ATTEMPTS, first_node, is_about, on_any_node, predict
+from live.life.world import demand, some
+from support.random_windows import FLOATING_IPS
+from support.waiting import wait_until
+
+#: What can happen while the guard of a node is armed.
+FAULTS = ("probe_fails", "guard_expires", "controller_dies", "controller_dies_and_node_reboots")
+_SHORT_GUARD = 30
+
+
+class Change(NamedTuple):
+    """What a run is asked to do."""
+
+    #: The rules of its hosts that are up.
+    old: dict
+    new: dict
+    #: The connections that only the old rules pass, if all pods answer.
+    losses: set
+    #: The hosts that get their objects from the follower, and the export for the others.
+    followed: set
+    export: str
+
+    def is_part_of(self, other):
+        """Return whether its hosts get the same change in both, apart from the rolling update."""
+        return all(host in theirs and _without_pod(rules) == _without_pod(theirs[host])
+                   for ours, theirs in ((self.old, other.old), (self.new, other.new)) for host, rules in ours.items()
+                   ) and self.losses <= other.losses
+
+
+def _without_pod(rules):
+    return rules._replace(objects=rules.objects and rules.objects._replace(pod=0))
+
+
+class Review(NamedTuple):
+    """What a reviewer has read."""
+
+    change: Change
+    #: The subjects of its losses, and the names in the option that it has printed.
+    subjects: list
+    printed: str
+    #: False once a step may have changed the text of rules or stored files, without another effect.
+    is_current: bool = True
+
+    def shows(self, attempts):
+        """Return those connections of which it has said that they will fail."""
+        working = predict(self.change.new)
+        # docs/review.md, "Accept a loss": an exact name stays valid in batches, with --limit and while pods move.
+        failing = {on_any_node(attempt) for attempt in ATTEMPTS
+                   if attempt not in working and first_node(attempt) in (None, *self.change.new)}
+        return {attempt for attempt in attempts if on_any_node(attempt) in failing and is_about(attempt, self.subjects)}
+
+
+class Windows:
+    """The methods ``review``, ``write`` and ``rollback`` are steps."""
+
+    def __init__(self, world, events):
+        self._world, self._events, self._model, self._controller = world, events, world.model, world.controller
+        self.last_review = None
+        #: ``written``, ``refused`` or ``failed``, for the last write.
+        self.outcome = ""
+
+    def _change(self, limit, export):
+        """Return the hosts of a run, its options, and what it is asked to do."""
+        model = self._model
+        hosts = [host for host in model.members if host in limit] or model.members
+        self._world.export(export)
+        old, new = model.rules(hosts), model.desired(hosts)
+        # docs/plans.md, "Nodes that join, leave or are down": a verdict is only about the hosts that it has read.
+        change = Change(old, new, predict(old).keys() - predict(new).keys(),
+                        {host for host in old if model.nodes[host].shares_objects},
+                        (self._controller.folder / "cluster.json").read_text())
+        return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
+
+    def _has_obstacle(self, hosts):
+        """Return whether a run may fail for another reason than a loss."""
+        return any(not self._model.nodes[host].is_up or self._model.lacks_input(host) for host in hosts)
+
+    def review(self, way, limit=(), export="new"):
+        hosts, options, change = self._change(limit, export)
+        playbook, name = (["site.yml", "--check", "--diff"], "review.json") if way == "role" else (
+            ["metal.nodenet.plan"], "plan.json")
+        older, self.last_review = self._controller.report(name), None
+        run = self._world.run(*playbook, *options)
+        report = self._controller.report(name)
+        demand(report is None or report != older or not run.code, 1, f"the review has failed, and left an older {name}")
+        if self._has_obstacle(hosts):
+            demand(run.code and (not report or report["verdict"]["result"] != "no loss"), 1,
+                   "the review says no loss, although a host is down or its input is incomplete")
+            return
+        demand(report, 2, "the review has failed without a report")
+        subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
+        printed = re.findall(r"accept it with: -e nodenet_accept=([\w./:@+,-]+)", run.flat)
+        review = Review(change, subjects, printed[0] if printed else "")
+        # docs/follow.md, "Upgrade the collection": an older follower shares no objects with a plan.
+        if any(self._model.nodes[host].is_old for host in change.followed):
+            return
+        hidden = change.losses - review.shows(change.losses)
+        demand(not hidden, 1, f"the review names {subjects}, but not {some(hidden)}")
+        demand(run.code or not change.losses, 1, f"the review passes with {some(change.losses)}")
+        demand(change.losses or not run.code, 2, f"the review fails, and names {subjects}")
+        shutil.copy(self._controller.folder / "reports" / name, self._controller.folder / "reports/reviewed.json")
+        self.last_review = review
+
+    def write(self, way, limit=(), export="new", pin=False, accept="", serial=False, fault="", victim="", again=True):
+        """``accept``: ``printed`` or ``names`` for what the last review has shown, ``all``, or ``no_gate``."""
+        world, model, review = self._world, self._model, self.last_review
+        hosts, options, change = self._change(limit, export)
+        pin = bool(pin and review and accept != "no_gate")
+        serial = serial or fault in FAULTS[1:]
+        command = [*_playbook(way, serial), *options, *_gate_options(review, pin, accept)]
+        lacking = [host for host in change.old if model.lacks_input(host)]
+        has_obstacle = self._has_obstacle(hosts) or any(model.nodes[host].has_kube_proxy for host in hosts)
+        may_be_refused = self._may_be_refused(change, pin, accept)
+        before = world.check_connections()
+
+        run, guarded = self._run(command, change, fault, victim)
+        has_fault = bool(fault) and victim in guarded
+        written = self._note_write(way, run, hosts, change, guarded, victim if has_fault else "")
+        self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
+        demand(run.code or not has_fault, 3, f"the run succeeds after {fault}")
+        demand(not set(written) & set(lacking), 4 if model.null else 1, f"{lacking} got a null or an incomplete export")
+        if self.outcome == "refused":
+            demand(may_be_refused, 2, "the run has failed without a reason")
+            demand(not written, 3, f"the run was refused after it had changed {written}")
+        if pin:
+            self._check_pin(change, written)
+        broken = before.keys() - world.check_connections(3 if run.code else 0).keys()
+        if self.outcome == "failed":
+            # docs/runbook.md, "Apply": confirmed nodes keep the new state, so a failure can stop a move halfway.
+            broken -= {attempt for attempt in broken - change.losses if attempt.destination in FLOATING_IPS}
+        unaccepted = broken - self._accepted(broken, pin, accept)
+        demand(not unaccepted, 1, f"broken: {some(unaccepted)}")
+        if again and not run.code:
+            second = world.run(*command)
+            demand(not second.code and not second.changed(), 7, "the same command has failed or changed a node")
+
+    def _run(self, command, change, fault, victim):
+        """Run a write with its fault. Return the run, and the hosts on which it has written under a guard."""
+        def probe(host):
+            guarded.append(host)
+            has_short_guard = host in short_guard
+            if self._model.nodes[host].is_followed and not has_short_guard:
+                self._world.check_under_guard(host, change.new[host])
+            if host != victim or not fault:
+                return 0
+            if fault.startswith("controller_dies"):
+                self._controller.kill()
+            if has_short_guard:
+                wait_until(lambda: self._world.watch_endpoints() or not self._world.machines[host].status()["guard"],
+                           "the guard has expired", longest_pause=3)
+            return int(fault == "probe_fails")
+
+        guarded, short_guard = [], {}
+        if fault in ("guard_expires", "controller_dies"):
+            short_guard[victim] = {"nodenet_commit_confirm_timeout": _SHORT_GUARD, "nodenet_node_timeout": 240}
+        run = self._world.run(*command, by_host=short_guard, probe=probe)
+        if fault.endswith("reboots") and victim in guarded:
+            self._events.reboot(victim)
+        return run, guarded
+
+    def _note_write(self, way, run, hosts, change, guarded, rolled_back):
+        """Tell the model what a run has done by its exit code, its probes and its recap. Return the changed hosts."""
+        model = self._model
+        if guarded:
+            model.arm(guarded)
+        elif run.code or way == "apply":
+            for host in hosts:
+                model.nodes[host].has_failed_attempt = bool(run.code)
+        changed = [host for host in guarded if host != rolled_back]
+        if (node := model.nodes.get(rolled_back)) and node.shares_objects and not node.stored.objects:
+            node.other_objects = node.rules.objects and model.objects
+        if way == "role":
+            changed = [host for host in change.new if run.changed(host)]
+        for host in changed:
+            model.write(host, change.new[host], has_guard=way == "apply")
+        if run.code:
+            return changed
+        for host, rules in change.new.items():
+            model.nodes[host].rules = model.nodes[host].stored = rules
+        return list(change.new)
+
+    def _may_be_refused(self, change, pin, accept):
+        review = self.last_review
+        is_reviewed = review and change.is_part_of(review.change)
+        if pin:
+            # docs/plans.md, "What a plan pins"
+            may_move = self._controller.variables["nodenet_current_endpoints"]
+            all_follow = review.change.followed == review.change.old.keys()
+            has_same_input = change.export == review.change.export or may_move or all_follow
+            if not (is_reviewed and review.is_current and has_same_input):
+                return True
+        if any(self._model.nodes[host].is_old for host in change.followed):
+            return accept not in ("all", "no_gate")
+        return bool(change.losses) and accept not in ("all", "no_gate") and not (accept and is_reviewed)
+
+    def _accepted(self, broken, pin, accept):
+        """Return those of the broken connections that the operator has agreed to lose."""
+        review = self.last_review
+        if accept in ("all", "no_gate") and not pin:
+            return broken
+        if not accept or not review:
+            return set()
+        if accept == "names" and not pin:
+            # docs/review.md, "Accept a loss": a name without codes accepts every loss of its subject.
+            return {attempt for attempt in broken if is_about(attempt, review.subjects)}
+        return review.shows(broken)
+
+    def _check_pin(self, change, written):
+        """Check that a pinned run has given each host the connections of the review, apart from what may move."""
+        for host in written:
+            rules, reviewed = change.new[host], self.last_review.change.new.get(host)
+            demand(reviewed, 1, f"the pinned run has changed {host}, which was not reviewed")
+            if host in change.followed:
+                reviewed = reviewed._replace(objects=rules.objects)
+            elif self._controller.variables["nodenet_current_endpoints"]:
+                services = {name: {**service, "endpoint": rules.objects.services[name]["endpoint"]}
+                            for name, service in reviewed.objects.services.items()}
+                objects = reviewed.objects._replace(services=services, pod=rules.objects.pod)
+                reviewed = reviewed._replace(objects=objects)
+            connections = predict({host: rules})
+            others = {attempt for attempt, _arrival in connections.items() ^ predict({host: reviewed}).items()}
+            demand(not others or rules == change.old[host], 1, f"the run differs from its plan in {some(others)}")
+
+    def rollback(self):
+        model = self._model
+        nodes = model.undone_by_rollback()
+        run = self._world.run("metal.nodenet.rollback")
+        # docs/runbook.md, "Select the run": it stops rather than undo the later changes of a role.
+        demand(not (run.code and nodes) or any(node.has_later_changes for node in nodes), 3, "the rollback has failed")
+        for host, node in model.nodes.items():
+            if not run.code and any(node is undone for undone in nodes):
+                model.roll_back(node)
+                if node.has_kube_proxy:
+                    # docs/runbook.md, "What is restored": restart kube-proxy after a rollback.
+                    self._events.start_kube_proxy(host)
+        self._world.check_connections(3)
+
+
+def _playbook(way, serial):
+    if way == "role":
+        return ["serial.yml" if serial else "site.yml"]
+    return ["metal.nodenet.apply", *(["-e", "nodenet_serial=1"] if serial else [])]
+
+
+def _gate_options(review, pin, accept):
+    if accept == "no_gate":
+        return ["-e", '{"node_refuse": []}']
+    options = ["-e", "nodenet_plan=reports/reviewed.json"] if pin else []
+    names = {"all": "*", "printed": review and review.printed, "names": review and ",".join(review.subjects)}
+    if names.get(accept):
+        options += ["-e", f"nodenet_accept={names[accept]}"]
+    return options

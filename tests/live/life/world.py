@@ -1,0 +1,214 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The real fleet beside its model, and the comparisons of the two that follow each step."""
+
+from __future__ import annotations
+
+import resource
+import time
+from contextlib import suppress
+from ipaddress import ip_address
+
+from live.life import traffic_model
+from live.life.cluster import LifeCluster
+from live.life.controller import LifeController
+from live.life.fleet_model import FleetModel
+from live.life.machine import LifeMachine
+from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
+from support.random_windows import SERVICES, node_port
+from support.window_network import ALL_NODES, ON_ETH1, WindowNetwork, version_of
+
+#: CONTRIBUTING.md has these numbers, too.
+PROMISES = {
+    0: "each node has the connections of the last settings that it was given",
+    1: "with the gate on, a write breaks only connections that a review has shown and that were accepted",
+    2: "no run is refused for a loss that would not happen",
+    3: "a refused run and its rollback change no connection, and another rollback restores the earlier ones",
+    4: "a forbidden client is admitted only after an edit that says so",
+    5: "a followed node never returns to an endpoint that it has left, and its health ports are true",
+    6: "verify is ok without a warning only if the rules are right and whatever updates them works",
+    7: "a second run changes nothing, and the rules of another program are never touched"}
+#: A follower pauses for up to 30 seconds after a failure.
+_SECONDS = 60
+_HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
+
+
+class BrokenPromise(AssertionError):
+    def __init__(self, number, evidence):
+        super().__init__(f"broken promise {number} ({PROMISES[number]}): {evidence}")
+        self.number = number
+
+
+def demand(condition, promise, evidence):
+    if not condition:
+        raise BrokenPromise(promise, evidence)
+
+
+def some(attempts):
+    names = [f"{each.host} to {each.service} {each.destination} port {each.port}" for each in sorted(attempts)]
+    return f"{len(names)} connections, such as {'; '.join(names[::1 + len(names) // 4])}"
+
+
+def eventually(check):
+    """Repeat a check until it passes, because followers and the discovery of neighbours take a moment."""
+    start = time.monotonic()
+    while (waited := time.monotonic() - start) < _SECONDS:
+        with suppress(BrokenPromise):
+            return check()
+        time.sleep(0.3 + waited / 5)
+    return check()
+
+
+class World:
+    def __init__(self, stack, folder, log):
+        # Each check has more than 1,024 connections at once.
+        resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+        self.model, self.network = FleetModel(), WindowNetwork(stack, ALL_NODES)
+        self.cluster, self.controller = LifeCluster(stack, folder), LifeController(folder, log)
+        self.machines = {host: LifeMachine(stack, host, self.network, self.cluster, folder) for host in ALL_NODES}
+        self.cluster.set_services(self.model.settings)
+        for host in ALL_NODES:
+            self.cluster.add_node(host)
+        self.network.route(self.model.settings.routes())
+        #: Whether pods move while a playbook runs.
+        self.is_rolling = False
+        #: The highest number of a pod that each connection through a followed node has reached.
+        self._newest_pod = {}
+        #: The kinds of faults that an audit of this life has reported.
+        self._audited = set()
+
+    def move_pod(self):
+        self.model.pod += 1
+        self.cluster.replace_pod(self.model.pod)
+        self.model.follow()
+
+    def export(self, kind="new"):
+        """Write the cluster file. ``kind``: ``new``, ``incomplete``, or ``old`` to keep the present one."""
+        if kind != "old" or self.model.export is None:
+            self.cluster.export(self.controller.folder / "cluster.json", "default" if kind == "incomplete" else None)
+            self.model.export = self.model.objects._replace(has_dns=kind != "incomplete")
+
+    def run(self, playbook, *options, by_host=None, **callbacks):
+        def meanwhile():
+            nonlocal next_move
+            self.watch_endpoints()
+            if self.is_rolling and time.monotonic() > next_move:
+                self.move_pod()
+                next_move = time.monotonic() + 2
+
+        next_move = 0
+        self.controller.write_inventory(self.model, self.machines, **by_host or {})
+        return self.controller.run(playbook, *options, meanwhile=meanwhile, **callbacks)
+
+    def _pods_reached(self, hosts):
+        attempts = [attempt for attempt in ATTEMPTS if attempt.service == "rolling" and attempt.host in hosts]
+        return {attempt: int(ip_address(arrival.address)) - int(NUMBERED_PODS[version_of(arrival.address)][0])
+                for attempt, arrival in (self.network.working(attempts) if attempts else {}).items() if arrival.address}
+
+    def watch_endpoints(self):
+        followed = [host for host, node in self.model.nodes.items() if node.is_followed]
+        self._newest_pod = {attempt: pod for attempt, pod in self._newest_pod.items() if attempt.host in followed}
+        for attempt, pod in self._pods_reached(followed).items():
+            newest = self._newest_pod.get(attempt, 0)
+            demand(pod >= newest, 5, f"{attempt.host} has gone back from pod {newest} to pod {pod}")
+            self._newest_pod[attempt] = pod
+
+    def check_under_guard(self, host, rules):
+        """Check that a followed node with an armed guard follows the cluster, and answers health checks."""
+        self.watch_endpoints()
+        self.move_pod()
+        eventually(lambda: demand(set(self._pods_reached([host]).values()) == {self.model.pod}, 5,
+                                  f"{host} does not follow the cluster while its guard is armed"))
+        eventually(lambda: self._check_health(host, rules))
+
+    def check_connections(self, promise=0):
+        """Return the real connections, which must be those of the model. ``promise``: what a difference breaks."""
+        def compare():
+            arrivals = self.network.working(ATTEMPTS)
+            # The neighbour's replies bypass the node, whose rules then let only the client complete its handshake.
+            real = {attempt: (attempt.destination, 80) if attempt.host == "neighbour" else arrival[1:]
+                    for attempt, arrival in arrivals.items()}
+            new, lost = real.keys() - expected.keys(), expected.keys() - real.keys()
+            admitted = [attempt for attempt in new if is_forbidden(attempt, fleet.get(first_node(attempt), Rules()))]
+            elsewhere = [attempt for attempt in real.keys() - new if real[attempt] != expected[attempt]]
+            demand(not admitted, promise or 4, f"admitted: {some(admitted)}")
+            demand(not lost, promise, f"failing: {some(lost)}")
+            demand(not new, promise, f"working: {some(new)}")
+            for attempt in elsewhere:
+                raise BrokenPromise(promise, f"{real[attempt]} instead of {expected[attempt]}: {some(elsewhere)}")
+            return real
+
+        self.model.follow()
+        self._note_rolled_back_handovers()
+        fleet, expected = self.model.rules(), self.model.connections()
+        self.network.route({address: host for address, host in traffic_model.floating_routes(fleet).items() if host})
+        real = eventually(compare)
+        self.watch_endpoints()
+        return real
+
+    def _note_rolled_back_handovers(self):
+        """docs/follow.md, "From kube-proxy to follow": such a node has the old or the present endpoints."""
+        for host, node in self.model.nodes.items():
+            other, node.other_objects = node.other_objects, None
+            if other and not node.has_kube_proxy:
+                pod = max(self._pods_reached([host]).values(), default=0)
+                real = {(attempt, arrival[1:]) for attempt, arrival in self.network.working(ATTEMPTS).items()
+                        if attempt.service and first_node(attempt) == host}
+                node.rules = min((node.rules, node.rules._replace(objects=other._replace(pod=pod))),
+                                 key=lambda rules: len(real ^ predict({host: rules}, self.model.off).items()))
+
+    def check(self):
+        """Make the checks that follow each step."""
+        self.check_connections()
+        for host, rules in self.model.rules().items():
+            node, machine = self.model.nodes[host], self.machines[host]
+            demand(machine.foreign_rules() == machine.firewall, 7, f"the firewall of {host} has changed")
+            knows_rules = rules.objects and rules.objects == node.stored.objects and not node.has_kube_proxy
+            if node.follower == "running" and knows_rules and not node.is_old:
+                eventually(lambda host=host, rules=rules: self._check_health(host, rules))
+        # An audit takes seconds, so a life repeats it for the same fault only in the step "verify".
+        faulty = {fault: host for host in self.model.rules()
+                  if (fault := self._fault(host)) and fault not in self._audited}
+        if faulty and not self.model.null:
+            self.audit(sorted(faulty.values()))
+
+    def _check_health(self, host, rules):
+        statuses = traffic_model.health_checks(host, rules)
+        for address in (*ALL_NODES[host].values(), *ON_ETH1[host].values()):
+            for port in _HEALTH_PORTS:
+                expected = statuses.get(port, 0) if is_in(address, traffic_model.node_port_networks(rules)) else 0
+                status = self.machines[host].get(address, port)[0]
+                # roles/follow/README.md, "Health and metrics": a follower that cannot load the cluster becomes late.
+                is_late = self.model.nodes[host].is_loading and (status, expected) == (503, 200)
+                demand(status == expected or is_late, 5, f"{address} port {port} answers {status}, not {expected}")
+
+    def _fault(self, host):
+        """Return why an audit must not be content with a node; empty if it may be."""
+        node = self.model.nodes[host]
+        if node.follower and not node.is_followed and not node.has_kube_proxy:
+            return f"its follower is {node.follower}, and locked out: {node.is_locked_out}"
+        desired = Rules.of(self.model.settings, host, self.model.objects)
+        if predict({host: node.rules}) == predict({host: desired}):
+            return ""
+        return "its objects are old" if node.rules.objects != desired.objects else "its options are old"
+
+    def audit(self, hosts):
+        self.cluster.export(self.controller.folder / "now.json")
+        (self.controller.folder / "reports/verify.json").unlink(missing_ok=True)
+        self.run("metal.nodenet.verify", f"--limit={','.join(hosts)}", "-e",
+                 "node_cluster=now.json nodenet_recheck_delay=0")
+        report = self.controller.report("verify.json")
+        for host in hosts:
+            node, verdict = self.model.nodes[host], report["nodes"][host]["verdict"]
+            codes = [finding["code"] for finding in report["findings"]
+                     if host in finding["nodes"] and finding["severity"] != "note"]
+            fault = self._fault(host) if node.is_up else "it is down"
+            self._audited.add(fault)
+            if fault.startswith("its follower"):
+                demand("agent-gone" in codes, 6, f"{host} is {verdict} with the findings {codes}, but {fault}")
+            elif fault:
+                demand(verdict != "ok", 6, f"{host} is ok, but {fault}")
+            elif node.rules == Rules.of(self.model.settings, host, self.model.objects):
+                demand(verdict in ("ok", "broken") and "agent-gone" not in codes, 6,
+                       f"{host} is right, but {verdict} with the findings {codes}")
