@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.unr
 from support.node import node
 from support.wired_node import run_ip
 
+#: Without extern_learn, the kernel deletes stale and failed neighbours as soon as all namespaces together have many.
 SETUP = """
 link set lo up
 link add eth0 up type veth peer name far0
@@ -28,9 +29,9 @@ addr add 2001:db8::11/64 dev eth0 nodad
 addr add 10.244.1.1/24 dev cni0
 addr add 10.9.0.1 peer 10.9.0.2/32 dev eth0
 neigh add 10.244.2.0 lladdr 02:00:00:00:00:02 dev flannel.1 nud permanent
-neigh add 10.244.1.5 lladdr 02:00:00:00:00:05 dev cni0 nud stale
-neigh add 10.244.1.6 dev cni0 nud failed
-neigh add 2001:db8::12 lladdr 02:00:00:00:00:12 dev eth0 nud stale router
+neigh add 10.244.1.5 lladdr 02:00:00:00:00:05 dev cni0 nud stale extern_learn
+neigh add 10.244.1.6 dev cni0 nud failed extern_learn
+neigh add 2001:db8::12 lladdr 02:00:00:00:00:12 dev eth0 nud stale router extern_learn
 neigh add proxy 192.0.2.7 dev eth0
 route add default via 192.0.2.1
 route add 10.244.2.0/24 via 10.244.2.0 dev flannel.1 onlink
