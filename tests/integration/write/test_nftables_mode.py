@@ -42,8 +42,9 @@ def apply(one: Node, **arguments: Any) -> Result:
 def test_a_change_by_another_program_while_writing_is_undone(nft_node: Node, shims: Shims) -> None:
     apply(nft_node, **CLUSTER)
     before = tables(nft_node)
-    shims.add("nft", """"$REAL" "$@" && if [ "$1" = -f ] && [ ! -e "$HERE/done" ]; then
-touch "$HERE/done"; "$REAL" flush chain ip kube-proxy services; fi""")
+    # A newer nft writes to a private copy, so the other program must name the namespace of the node.
+    shims.add("nft", f""""$REAL" "$@" && if [ "$1" = -f ] && [ ! -e "$HERE/done" ]; then
+touch "$HERE/done"; ip netns exec {nft_node.name} "$REAL" flush chain ip kube-proxy services; fi""")
     result = nft_node.module(**LARGER, environment=shims.environment)
     assert result["failed"]
     assert "Another program may be changing them" in result["msg"]
