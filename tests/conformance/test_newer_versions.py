@@ -18,6 +18,7 @@ from support.audits import alarms, audit_saved
 from support.builders import service
 from support.calico_audits import CALICO_MODULES, audit_files
 from support.calico_clusters import assemble
+from support.debian_tools import nft_of_image
 from support.explain import explain
 from support.node import node
 from support.programs import kube_proxy
@@ -164,7 +165,7 @@ def test_only_a_takeover_removes_additions(nft_node, tmp_path, mode):
     (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": items}))
     options = {"cluster": str(tmp_path / "cluster.json"), "remote_src": True, "node_name": "node1"}
     if mode == "nftables":
-        nft_node.exec("nft", "-f", str(tmp_path / "node1.nft"))
+        nft_node.exec(nft_of_image(), "-f", str(tmp_path / "node1.nft"))
     else:
         for family, suffix in (("ipv4", "iptables-save"), ("ipv6", "ip6tables-save")):
             # Not each kernel has nfacct.

@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from conformance.cases import NFT_VERSION, Case, all_cases
 from conformance.saved_rules import used_objects
 from conformance.test_kernel import module_arguments
+from support.debian_tools import nft_of_image
 from support.node import Node, node
 
 _CASES = [pytest.param(case, id=case.name) for case in all_cases() if case.nft_table("ipv4").exists()]
@@ -50,7 +51,7 @@ def kube_node(case: Case) -> Iterator[Node]:
     with node("nft") as one:
         for name, addresses in case.config["interfaces"].items():
             one.add_interface(name, addresses)
-        one.exec("nft", "-f", "-", text=_FOREIGN)
+        one.exec(nft_of_image(), "-f", "-", text=_FOREIGN)
         yield one
 
 
@@ -68,7 +69,7 @@ def _foreign(one: Node) -> str:
 
 def _load(one: Node, case: Case, second: bool = False) -> None:
     for family in FAMILIES:
-        one.exec("nft", "-f", str(case.nft_table(family, second)))
+        one.exec(nft_of_image(), "-f", str(case.nft_table(family, second)))
 
 
 def _assert_recorded(one: Node, case: Case, second: bool = False) -> None:

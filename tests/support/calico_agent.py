@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 from support.agent import Agent
 from support.calico import MODULES, everything
 from support.calico_nftables import Blocks, blocks, foreign_part
+from support.debian_tools import nft_of_image
 from support.guarded import OTHER_FLOATING, OTHER_MASQ, run
 from support.node import Node
 
@@ -33,7 +34,7 @@ CHANGED: dict[ModuleType, dict[str, Any]] = {
 
 def load_felix(one: Node) -> None:
     """Give a node the recorded tables."""
-    one.exec("nft", "-f", str(RECORDING / "3.32.1.nft"))
+    one.exec(nft_of_image(), "-f", str(RECORDING / "3.32.1.nft"))
 
 
 def recorded_objects(name: str = "cluster.json") -> list[dict[str, Any]]:

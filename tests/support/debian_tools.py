@@ -28,6 +28,16 @@ def tool(release: str, name: str) -> str:
     return str(tools_of(release) / name)
 
 
+@cache
+def nft_of_image() -> str:
+    """Return the nft with which a test writes tables in place of kube-proxy or Felix.
+
+    The nft of this machine can be 1.1.2 or later. The modules would then report its sets, or repair them.
+    """
+    is_installed = " v1.0.6 " in subprocess.check_output(["nft", "--version"], text=True)
+    return "nft" if is_installed else tool(OF_IMAGE, "nft")
+
+
 def environment(release: str) -> dict[str, str]:
     """Return the environment in which a program uses the commands of a release."""
     return {"PATH": f"{tools_of(release)}:{os.environ['PATH']}"}

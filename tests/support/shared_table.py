@@ -16,6 +16,8 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 
+from support.debian_tools import nft_of_image
+
 POOLS = [{"cidr": "10.244.0.0/16", "masquerade": True}, {"cidr": "fd00:10:244::/56", "masquerade": True}]
 MAPPINGS = [{"external": "198.51.100.10", "internal": "10.244.1.5"},
             {"external": "2001:db8:f::10", "internal": "fd00:10:244::5"}]
@@ -44,7 +46,7 @@ FOREIGN = """table ip calico {
 
 
 def nft(node, script):
-    node.exec("nft", "-f", "-", text=script)
+    node.exec(nft_of_image(), "-f", "-", text=script)
 
 
 def listing(node):

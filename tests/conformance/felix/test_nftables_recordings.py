@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 from conformance.felix.test_recordings import Recording, recorded_node
 from support.calico import MODULES, everything, run
 from support.calico_nftables import BASE_CHAINS, CHAINS, blocks, blocks_in, foreign_part, our_part
+from support.debian_tools import nft_of_image
 from support.node import node
 
 RECORDINGS = {folder.name: Recording(folder, "3.32.1")
@@ -62,7 +63,7 @@ def felix_node(recording):
 
 
 def load(target, recording):
-    target.exec("nft", "-f", "-", text=recording.text("nft"))
+    target.exec(nft_of_image(), "-f", "-", text=recording.text("nft"))
 
 
 @every_recording
@@ -92,7 +93,8 @@ def test_the_nodes_of_a_real_cluster_have_no_difference(name):
     ruleset = gzip.decompress((CLUSTER / f"{name}.nft.gz").read_bytes()).decode()
     arguments = {"cluster": str(CLUSTER / "cluster.json"), "remote_src": True, "node_name": name}
     with node() as target:
-        target.exec("nft", "-f", "-", text="".join(re.findall(r"(?ms)^table ip6? calico \{.*?^\}\n", ruleset)))
+        target.exec(nft_of_image(), "-f", "-",
+                    text="".join(re.findall(r"(?ms)^table ip6? calico \{.*?^\}\n", ruleset)))
         add_recorded_addresses(target, ruleset)
         assert run(target, check=True, **arguments) == {}
         for module in (calico_masq, floating_ip, service_loop_block):

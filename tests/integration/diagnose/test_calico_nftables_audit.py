@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.modules import calico_masq, float
 from support.audits import changes_between, with_changes
 from support.calico_audits import CALICO_MODULES, findings_in, request_for
 from support.calico_clusters import RECORDINGS, assemble
+from support.debian_tools import nft_of_image
 from support.programs import running
 
 pytestmark = pytest.mark.slow
@@ -44,7 +45,7 @@ def codes(response):
 def recorded(nft_node, tmp_path):
     """Load the table of a real Felix, run a stand-in for that Felix, and return the objects of its cluster."""
     listing = gzip.decompress((RECORDINGS / "healthy-nftables/node1.nft.gz").read_bytes()).decode()
-    nft_node.exec("nft", "-f", "-", text=re.search(r"(?ms)^table ip calico \{$.*?^\}\n", listing)[0])
+    nft_node.exec(nft_of_image(), "-f", "-", text=re.search(r"(?ms)^table ip calico \{$.*?^\}\n", listing)[0])
     # With nftablesMode: Auto, Felix looks for a chain in this table.
     nft_node.exec("nft", "add table ip kube-proxy; add chain ip kube-proxy services")
     with running("calico-felix", nft_node, tmp_path):

@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
 from support.agent import Agent
 from support.audits import alarms, audit_saved
 from support.cluster_api import cluster_api
+from support.debian_tools import nft_of_image
 from support.follower import follower, write_options
 from support.node import Node, Result
 from support.programs import running
@@ -42,7 +43,7 @@ class Recorded:
 
     def nft(self, *scripts: str) -> None:
         for script in scripts:
-            self.node.exec("nft", "-f", "-", text=f"{script}\n")
+            self.node.exec(nft_of_image(), "-f", "-", text=f"{script}\n")
 
     def table(self) -> str:
         """Return the sorted lines of the table."""

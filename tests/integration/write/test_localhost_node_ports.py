@@ -24,6 +24,7 @@ from support.audits import (
     with_changes,
 )
 from support.builders import endpoint_slice, kubernetes_node, service
+from support.debian_tools import nft_of_image
 from support.programs import kube_proxy
 
 GATE = "KubeProxyNFTablesLocalhostNodePorts"
@@ -72,7 +73,7 @@ def add_rejects(node, protocols=ALL):
                              f"{{ {protocol} . {PORTS[protocol]} : goto {chain} }}")
         lines.append(f"add rule {table} nodeport-endpoints-check {family} daddr {localhost} meta l4proto . th dport "
                      "vmap @localhost-nodeport-reject-ports")
-    node.exec("nft", "-f", "-", text="\n".join(lines) + "\n")
+    node.exec(nft_of_image(), "-f", "-", text="\n".join(lines) + "\n")
 
 
 def ruleset(node):
