@@ -13,7 +13,7 @@ def test_a_drop_on_the_node_of_the_endpoint_is_named(lab: Lab) -> None:
     lab.kubectl("run", "cart", "--image=none", '--overrides={"spec": {"nodeName": "node3"}}')
     lab.kubectl("patch", "pod", "cart", "--subresource=status", "-p", '{"status": {"podIP": "10.244.3.20"}}')
     run = lab.playbook("explain", source="192.0.2.13", service="default/web2", nodenet_connect=True).ok()
-    assert "Real connection: connected. 20 of 20 worked. That agrees." in run.flat, run.text
+    assert "Real connection: connected. 20 of 20 worked, over " in run.flat and "That agrees." in run.flat, run.text
 
     drop = ("FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
     lab.exec("node2", "iptables", "-w", "-I", *drop)

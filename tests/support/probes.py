@@ -36,10 +36,15 @@ def survey(items, nodes, pods=(), before_round=lambda number: None):
     return {name: {"node": name, **summary} for name, summary in running.summaries().items()}, rounds
 
 
-def explain_with_packets(question, nodes, seconds=SECONDS, without_pods=()):
-    """Return the answer of explain with ``nodenet_connect``. ``without_pods``: nodes on which nothing is sent."""
+def explain_with_packets(question, nodes, seconds=SECONDS, without_pods=(), is_hurried=True):
+    """Return the answer of explain with ``nodenet_connect``. ``without_pods``: nodes on which nothing is sent.
+
+    ``is_hurried``: connections that work are not spread over some seconds, which most tests need not wait for.
+    """
     probes = Probes.of(question)
     probes.seconds = seconds
+    if is_hurried:
+        probes.duration = 0
 
     def state_of(name):
         state = read_state(nodes[name], question)

@@ -17,6 +17,8 @@ TCP, UDP, DNS, ECHO = "tcp", "udp", "dns", "echo"
 #: How often a name is looked up, or a connection is opened, before it counts as working. A fault that hits a quarter
 #: of them is missed with a chance below 0.5 %.
 TRIES = 20
+#: The seconds over which ``explain`` spreads them. Sent at once, they would all miss an outage that comes in bursts.
+SERIES_SECONDS = 4.0
 
 #: Kinds of packets that a watcher sees.
 REQUEST, REPLY, RESET, ICMP_ERROR = "request", "reply", "reset", "ICMP"
@@ -337,6 +339,8 @@ class Resolution(NamedTuple):
     is_wildcard: bool = False
     #: For each of the ``TRIES`` that has got no address: the name that has failed, and its ``error``.
     failures: Sequence[Sequence[str]] = ()
+    #: Whether the first lookups have worked, and all later ones have failed.
+    has_stopped: bool = False
 
 
 class ProbeRequest(NamedTuple):
@@ -356,8 +360,8 @@ class ProbeRequest(NamedTuple):
     watch: WatchOrder | None = None
     tagged: Sequence[tuple[int, Connection]] = ()
     fetch: str = ""
-    #: Whether the tagged connections are so far apart that the counters show each one.
-    is_spread: bool = False
+    #: Seconds from the first to the last of the tagged connections, or of the lookups for ``query``.
+    duration: float = SERIES_SECONDS
     #: Packets that are traced as they were seen.
     lost: Sequence[LostPacket] = ()
     query: NameQuery | None = None
@@ -367,10 +371,10 @@ class ProbeRequest(NamedTuple):
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> ProbeRequest:
         """Convert the request as JSON has it."""
-        trials, incoming, pod_networks, seconds, traced, watch, tagged, fetch, is_spread, lost, query, uids = values
+        trials, incoming, pod_networks, seconds, traced, watch, tagged, fetch, duration, lost, query, uids = values
         return cls([Trial(_connections(connections), *more) for connections, *more in trials],
                    _connections(incoming), pod_networks, seconds, _connections(traced), watch and WatchOrder(*watch),
-                   [(tag, Connection(*connection)) for tag, connection in tagged], fetch, is_spread,
+                   [(tag, Connection(*connection)) for tag, connection in tagged], fetch, duration,
                    [LostPacket(Sighting(*first), Sighting(*last), *more) for first, last, *more in lost],
                    query and NameQuery(*query), uids)
 

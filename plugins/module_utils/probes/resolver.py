@@ -21,6 +21,7 @@ from ..node_state.resolver_files import ResolverSettings, has_own_resolver, list
 from .model import TRIES, Connection, NameQuery, Resolution
 from .packets import dns_question, open_socket
 from .pods import find_sources, not_found
+from .series import has_stopped_working, spread
 
 _A, _AAAA, _TRUNCATED, _HEADER = 1, 28, 0x02, 12
 _REPLIES = {0: "no address", 2: "SERVFAIL", 3: "NXDOMAIN", 5: "REFUSED"}
@@ -34,8 +35,11 @@ NOT_FOUND = (*(_REPLIES[code] for code in _FINAL), _INVALID)
 _KUBELET_NDOTS = 5
 
 
-def resolve(query: NameQuery, uids: Mapping[str, str]) -> Resolution:
-    """Return the addresses of a name, or why it has none. Raises ``NetfilterError`` if the source is not found."""
+def resolve(query: NameQuery, uids: Mapping[str, str], duration: float) -> Resolution:
+    """Return the addresses of a name, or why it has none. The lookups are spread over ``duration`` seconds.
+
+    Raises ``NetfilterError`` if the source is not found.
+    """
     with ExitStack() as cleanup:
         source = next(iter(find_sources([query.source], cleanup, uids if query.source else {})), None)
         if source is None:
@@ -50,19 +54,21 @@ def resolve(query: NameQuery, uids: Mapping[str, str]) -> Resolution:
         if is_assumed:
             settings = ResolverSettings(query.cluster_servers, [*query.cluster_domains, *settings.search],
                                         _KUBELET_NDOTS)
-        return source.run(partial(_resolve, query.name, settings))._replace(
+        return source.run(partial(_resolve, query.name, settings, duration))._replace(
             servers=settings.servers, search=settings.search, is_assumed=is_assumed)
 
 
-def _resolve(name: str, settings: ResolverSettings) -> Resolution:
+def _resolve(name: str, settings: ResolverSettings, duration: float) -> Resolution:
     plain, deadline = name.rstrip("."), time.monotonic() + _SECONDS
     candidates = [f"{plain}.{domain}" for domain in settings.search if name == plain]
     candidates.insert(0 if plain.count(".") >= settings.ndots else len(candidates), plain)
     # The threads inherit the namespace.
     with ThreadPoolExecutor(TRIES) as threads:
-        results = list(threads.map(lambda _number: _search(candidates, settings.servers, deadline), range(TRIES)))
+        results = list(threads.map(lambda _number: _search(candidates, settings.servers, deadline),
+                                   spread(range(TRIES), duration)))
     result = next((result for result in results if result.addresses), results[0])._replace(
-        failures=[(failed.full_name, failed.error) for failed in results if not failed.addresses])
+        failures=[(failed.full_name, failed.error) for failed in results if not failed.addresses],
+        has_stopped=has_stopped_working([bool(lookup.addresses) for lookup in results]))
     return _with_hidden(result, plain, partial(_look_up, list(settings.servers) * 2, deadline))
 
 

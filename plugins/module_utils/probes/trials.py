@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import random
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -40,16 +39,13 @@ from .pods import Source, find_pods, find_sources, not_found
 from .prediction import Predictor
 from .resolver import resolve
 from .retrace import retrace
+from .series import RATE_LIMIT_HINT, has_stopped_working, spread
 from .sizes import try_echo, try_sizes
 from .watcher import fetch_report, start_watcher
 
 #: The limits of one trial: connections that are opened, that are traced, and that are returned as alternatives.
 MOST_ATTEMPTS, _MOST_TRACED, _MOST_ALTERNATIVES = 3, 48, 12
 _THREADS = 32
-#: Seconds between two tagged connections. A server with a short backlog would drop a burst.
-_PAUSE = 0.02
-#: The same for the counters. It varies, so that no periodic traffic keeps step.
-_SPREAD = (0.15, 0.35)
 #: After one second, TCP would send a tagged request again, and perhaps to another endpoint.
 _TCP_SECONDS = 0.9
 NO_POD = "the node has no pod to connect from"
@@ -67,7 +63,7 @@ def run_request(request: ProbeRequest) -> ProbeResponse:
     if request.fetch:
         return ProbeResponse(report=fetch_report(request.fetch))
     if request.query:
-        return ProbeResponse(resolution=resolve(request.query, request.uids))
+        return ProbeResponse(resolution=resolve(request.query, request.uids, request.duration))
     predictor = Predictor(KernelState(read_only=True))
     if request.lost:
         return ProbeResponse(incoming=retrace(request.lost, predictor, request.uids))
@@ -97,10 +93,9 @@ def _run_tagged(request: ProbeRequest) -> list[TrialResult]:
     with ExitStack() as cleanup, ThreadPoolExecutor(_THREADS) as threads:
         given = sorted({connection.source for _tag, connection in request.tagged})
         sources, results = {source.address: source for source in find_sources(given, cleanup, request.uids)}, []
-        for tag, connection in request.tagged:
+        for tag, connection in spread(request.tagged, request.duration):
             seconds = _TCP_SECONDS if connection.protocol == TCP else request.seconds
             results.append(threads.submit(_run_given, sources, seconds, Trial([connection]), tag))
-            time.sleep(random.uniform(*_SPREAD) if request.is_spread else _PAUSE)
         return [result.result() for result in results]
 
 
@@ -226,16 +221,24 @@ def _attempt_from(source: Source, connection: Connection, seconds: float) -> Att
 
 
 def _with_more_queries(first: Attempt, seconds: float) -> Attempt:
-    """Return what all queries show together. One answer proves little, because each query can reach another pod."""
+    """Return what all queries show together. One answer proves little, because each query can reach another pod.
+
+    ``seconds`` is the time for a reply. The queries are spread over no more than that, because each node of an audit
+    occupies one of Ansible's forks meanwhile.
+    """
     # The threads inherit the namespace.
     with ThreadPoolExecutor(TRIES) as threads:
-        others = list(threads.map(lambda _number: attempt(first.connection, seconds, in_pod=True), range(TRIES - 1)))
+        others = list(threads.map(lambda _number: attempt(first.connection, seconds, in_pod=True),
+                                  spread(range(TRIES - 1), seconds)))
     lost = [other for other in others if other.outcome in LOST]
     # Any network loses a single packet now and then.
     failed = lost if len(lost) > 1 else [other for other in others if other.outcome == AttemptOutcome.SERVER_FAILURE]
     if not failed:
-        return first._replace(detail=f"{TRIES - len(lost)} of {TRIES} queries got a reply")
-    return failed[0]._replace(detail=f"{failed[0].detail}, for some of {TRIES} queries")
+        return first._replace(detail=f"{TRIES - len(lost)} of {TRIES} queries got a reply, over {seconds:g} s")
+    detail = f"{failed[0].detail}, for some of {TRIES} queries"
+    if has_stopped_working([query.outcome == AttemptOutcome.ANSWERED for query in (first, *others)]):
+        detail += f": {RATE_LIMIT_HINT}"
+    return failed[0]._replace(detail=detail)
 
 
 def _sizes(source: Source, tried: Attempt, seconds: float) -> Sizes | None:

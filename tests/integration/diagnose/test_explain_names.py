@@ -62,7 +62,7 @@ def cluster(start_cluster):
 def ask(cluster, destination):
     names = parse_names("default/cart", destination)
     lookup = NameLookup(names, look_up(names, cluster.items), cluster.items)
-    follower = lookup.follower(run_request(cluster.nodes["node1"], lookup.request),
+    follower = lookup.follower(run_request(cluster.nodes["node1"], lookup.request._replace(duration=0)),
                                lambda resolved: look_up(resolved, cluster.items))
     while follower.waiting:
         node = follower.waiting[0]

@@ -84,7 +84,7 @@ def test_verify_names_the_missing_route_and_no_tunnel(cluster):
 def test_a_bandwidth_limit_is_no_mtu(cluster):
     cluster.run("node2", "tc qdisc add dev vethserver2 root tbf rate 1mbit burst 1400 limit 500000")
     word, text = ask(cluster)
-    for output in (text, broken(cluster)["node1"]):
+    for output in (text, broken(cluster)["node2"]):
         assert word == "partly" and "the queue tbf on vethserver2" in output and "Lower the MTU" not in output, output
 
 
@@ -202,7 +202,7 @@ def test_a_reply_that_a_slow_watcher_has_missed_does_not_blame_the_pod(cluster):
     request, trials = pursuit.next_requests()["node1"], []
     for number, tagged in ((signal.SIGSTOP, request.tagged[:1]), (signal.SIGCONT, request.tagged[1:])):
         os.kill(watcher, number)
-        trials += run_request(cluster.nodes["node1"], request._replace(tagged=tagged, is_spread=True)).trials
+        trials += run_request(cluster.nodes["node1"], request._replace(tagged=tagged, duration=0.5)).trials
     pursuit.receive({"node1": ProbeResponse(trials)})
     assert {path.loss.place for path in run_pursuit(pursuit, cluster.nodes)} == {"in node"}
 

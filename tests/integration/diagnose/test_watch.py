@@ -154,7 +154,8 @@ def test_a_rule_against_large_pings_is_no_outage_as_in_an_audit(start_cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("damage", "client", "word", "part"), [
-    ("true", "printed", "yes", "a reply has left for the client"), ("true", "plain", "yes", "a reply has left"),
+    ("true", "printed", "yes", "a reply has left for the client"),
+    ("true", "plain", "yes", "A prediction: only the printed command"),
     ("true", "none", "no", "No node saw the request"),
     ("iptables -A INPUT -j DROP", "printed", "no", "lost in the pod 10.244.2.10 on node2"),
     ("iptables -A INPUT -j DROP", "plain", "no", "within node1 or behind it")])

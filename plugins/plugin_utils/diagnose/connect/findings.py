@@ -47,8 +47,7 @@ def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
                                        for host, summary in by_host.items()}}
     hosts = {summary.get(NODE): host for host, summary in summaries.items()}
     findings: dict[str, list[Finding]] = {host: [] for host in by_host}
-    placed = [(summary[NODE], family, loss) for summary in by_host.values() for family, loss in losses_in(summary)
-              if _is_alarm(loss)]
+    placed = _alarms(by_host)
     blamed = _blamed([loss for _node, _family, loss in placed])
     for (node, family, loss), culprit in zip(placed, blamed):
         ends = hosts[node], hosts.get(loss.peer or max(loss.nodes, key=node.__ne__), "")
@@ -58,9 +57,18 @@ def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
         # If the audit has named the cause, the advice for paths without one would mislead.
         explained = [measured for _family, measured in measurements_in(summary)
                      if expectations.explains(host, hosts.get(measured.peer, ""), measured)]
-        findings[host] += _findings(summary, [*explained, *_with_known_place(summary, placed, blamed)])
+        known = [*explained, *_with_known_place(summary, placed, blamed)]
+        findings[host] += _findings(summary, known)
+        for node, finding in _of_large_packets(summary, known):
+            findings[hosts[node]].append(finding)
     return with_findings(audit._replace(summaries=summaries),
                          {host: merge_subjects(of_host).values() for host, of_host in findings.items()})
+
+
+def _alarms(by_host: Mapping[str, Summary]) -> list[tuple[str, str, PlacedLoss]]:
+    """Return the losses that get a finding, each after the sending node and the family."""
+    return [(summary[NODE], family, loss) for summary in by_host.values() for family, loss in losses_in(summary)
+            if _is_alarm(loss)]
 
 
 def _is_alarm(loss: PlacedLoss) -> bool:
@@ -129,8 +137,23 @@ def _findings(summary: Summary, explained: Sequence[Measurement]) -> Iterator[Fi
         if not measured.peer:
             yield from _of_dns(measured, over)
         else:
-            yield from _of_peer(measured, over, f"{summary[NODE]} to {measured.peer}",
-                                _large_loss(summary, family, measured.peer))
+            yield from _of_peer(measured, over, f"{summary[NODE]} to {measured.peer}")
+
+
+def _of_large_packets(summary: Summary, explained: Sequence[Measurement]) -> Iterator[tuple[str, Finding]]:
+    """Yield the findings for full-sized packets, each after the node that has lost them, or else after the sender."""
+    for family, measured in measurements_in(summary):
+        have_vanished = measured.result == Result.WORKS and measured.large not in (Result.WORKS, Result.UNTESTED)
+        if not have_vanished or measured in explained:
+            continue
+        over, pair = " over IPv6" if family == IPV6 else "", f"{summary[NODE]} to {measured.peer}"
+        code = {Result.FAILS: MEASURED_MTU, Result.PROBABLY_FAILS: DOUBTFUL}.get(measured.large, NOT_CONNECTED)
+        if loss := _large_loss(summary, family, measured.peer):
+            yield loss.nodes[0], code.finding(f"full-sized packets between pods{over} vanish: {loss.detail}",
+                                              [pair])._replace(fix=loss.fix)
+        else:
+            yield summary[NODE], code.finding(f"the path between pods{over} has a smaller MTU than the pods: "
+                                              f"{measured.large_detail}", [pair])
 
 
 def _large_loss(summary: Summary, family: str, peer: str) -> PlacedLoss | None:
@@ -148,7 +171,7 @@ def _of_dns(measured: Measurement, over: str) -> Iterator[Finding]:
         yield NOT_CONNECTED.finding(f"no real query proves that the cluster's DNS answers{over}: {measured.detail}")
 
 
-def _of_peer(measured: Measurement, over: str, pair: str, large_loss: PlacedLoss | None) -> Iterator[Finding]:
+def _of_peer(measured: Measurement, over: str, pair: str) -> Iterator[Finding]:
     if measured.result == Result.FAILS:
         yield PATH_FAILS.finding(f"real connections between pods{over} fail ({measured.detail}), although the rules "
                                  "and routes of both nodes let them pass", [pair])
@@ -159,11 +182,3 @@ def _of_peer(measured: Measurement, over: str, pair: str, large_loss: PlacedLoss
     elif measured.large == Result.UNTESTED:
         yield NOT_CONNECTED.finding(f"full-sized packets{over} were not tested, because echo requests between the "
                                     "pods get no reply", [pair])
-    elif measured.large != Result.WORKS:
-        code = {Result.FAILS: MEASURED_MTU, Result.PROBABLY_FAILS: DOUBTFUL}.get(measured.large, NOT_CONNECTED)
-        if large_loss:
-            yield code.finding(f"full-sized packets between pods{over} vanish: {large_loss.detail}",
-                               [pair])._replace(fix=large_loss.fix)
-        else:
-            yield code.finding(f"the path between pods{over} has a smaller MTU than the pods: "
-                               f"{measured.large_detail}", [pair])

@@ -36,6 +36,8 @@ _LIFE, _LIFE_PER_NODE = 60, 15
 _MOST_REPEATS = 2
 #: How often a connection that has failed is opened with a tag. The counters need several packets.
 COPIES = 6
+#: With so many seconds between two connections, the drop counters show each one.
+_COUNTED_PAUSE = 0.25
 _START, _SEND, _FETCH, _TRACE, _DONE = range(5)
 
 
@@ -54,10 +56,14 @@ class Pursuit:
         #: For a client outside: how long it is awaited, and the ports of the endpoints.
         self.client_seconds = 0
         self.client_ports: Sequence[int] = ()
+        #: The client's connections that a node has seen, by their numbers from 0. Empty if it has set no tags.
+        self.client_paths: dict[int, ObservedPath] = {}
         #: How much longer the rounds take, because Ansible passes other hosts, too.
         self.extra_seconds = 0.0
         #: Whether the watchers read the drop counters. The connections are then opened more slowly.
         self.expects_loss = False
+        #: The least number of seconds from the first connection of a node to its last.
+        self.duration = 0.0
         #: See ``ProbeRequest``.
         self.uids: Mapping[str, str] = {}
         self.paths: list[ObservedPath] = []
@@ -93,12 +99,17 @@ class Pursuit:
             self.prefix, self._name = (secrets.randbelow((1 << 24) - 1) + 1) << 8, secrets.token_hex(16)
             return dict.fromkeys(self._watching, ProbeRequest(watch=self._order()))
         if self._stage == _SEND:
-            return {node: ProbeRequest(tagged=self._tagged(node), seconds=2, is_spread=self.expects_loss)
+            return {node: ProbeRequest(tagged=self._tagged(node), seconds=2, duration=self._duration_on(node))
                     for node in self._watching if self._tagged(node)}
         if self._stage == _FETCH:
             return dict.fromkeys(self._watching, ProbeRequest(fetch=self._name))
         return {node: ProbeRequest(lost=[packet for packet, _positions in groups])
                 for node, groups in self._lost.items()}
+
+    def _duration_on(self, node: str) -> float:
+        if self.expects_loss:
+            return max(self.duration, _COUNTED_PAUSE * (len(self._tagged(node)) - 1))
+        return self.duration
 
     def _order(self) -> WatchOrder:
         of_nodes = [address for address, node in self._owners.items() if node in self._nodes]
@@ -135,10 +146,8 @@ class Pursuit:
         observation = Observation(_without_forwarded(reports), lambda address: self._owners.get(address, ""))
         self.pods = {pod for report in reports.values() for pod in report.pods}
         if self.client_seconds:
-            [(_node, connection)] = self._connections
-            # Packets without a tag cannot be followed past masquerading, so they count only if there are no others.
-            tags = sorted(observation.by_tag.keys() - {0}) or [0]
-            self.paths = [observation.path_of_client(tag, connection) for tag in tags if reports]
+            if reports:
+                self._observe_client(observation)
             return
         self.paths = _without_late({tag: observation.path_of(tag, node, attempt)
                                     for tag, (node, attempt) in self._attempts.items() if node in reports}, reports)
@@ -147,6 +156,13 @@ class Pursuit:
         if unexpected and self._repeats < _MOST_REPEATS:
             self._nodes += sorted(unexpected)
             self._stage, self._repeats = _START, self._repeats + 1
+
+    def _observe_client(self, observation: Observation) -> None:
+        [(_node, connection)] = self._connections
+        self.client_paths = {(tag - self.prefix) // 2: observation.path_of_client(tag, connection)
+                             for tag in sorted(observation.by_tag.keys() - {0})}
+        # Packets without a tag cannot be followed past masquerading, so they count only if there are no others.
+        self.paths = list(self.client_paths.values()) or [observation.path_of_client(0, connection)]
 
     def _group_losses(self) -> None:
         """Choose the packets that are traced again."""

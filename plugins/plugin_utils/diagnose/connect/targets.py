@@ -24,8 +24,8 @@ from .addresses import OwnAddresses, is_forbidden
 _MOST_PEERS, _MOST_ENDPOINTS, _MOST_DNS_PODS = 3, 6, 6
 #: The unverified paths that are tried in a family: from one node, and from all nodes together.
 _MOST_UNVERIFIED, _MOST_UNVERIFIED_IN_RUN = 64, 10_000
-#: MySQL locks a client out after some connections that do not log in.
-SENSITIVE_PORTS = (3306,)
+#: OpenSSH and MySQL lock a client out after some connections that do not log in.
+SENSITIVE_PORTS = frozenset({22, 3306})
 
 
 class Route(NamedTuple):
@@ -105,7 +105,7 @@ def _endpoints_by_node(cluster: Cluster, own: OwnAddresses, family: str) -> Mapp
             if endpoint.ready and not endpoint.terminating and endpoint.node_name in cluster.nodes and (
                     len(by_node.get(endpoint.node_name, ())) < _MOST_ENDPOINTS and own.is_pod(endpoint.ip)):
                 connection = _connection(endpoint, TCP)
-                if connection.port not in SENSITIVE_PORTS:
+                if SENSITIVE_PORTS.isdisjoint((port.port, connection.port)):
                     by_node.setdefault(endpoint.node_name, {}).setdefault(endpoint.ip, connection)
     return {node: list(connections.values()) for node, connections in by_node.items()}
 
@@ -143,7 +143,7 @@ def _plain_services(cluster: Cluster, own: OwnAddresses, family: str) -> Iterato
             continue
         servers = [(endpoint.node_name, _connection(endpoint, TCP))
                    for endpoint in usable_endpoints(cluster.endpoints[family].get(port.key, ()))]
-        if servers and all(own.is_pod(server.address) and server.port not in SENSITIVE_PORTS
+        if servers and all(own.is_pod(server.address) and SENSITIVE_PORTS.isdisjoint((port.port, server.port))
                            for _node, server in servers):
             yield Route("", family, "", [Connection("", port.cluster_ip, port.port)], servers[:_MOST_DNS_PODS],
                         may_be_deleted=not port.is_cluster_dns)

@@ -100,7 +100,8 @@ def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
     if word is not Word.YES:
         details += _of_audit(follower.audited, paths, findings, proof)
     if proof:
-        details += [*proof.causes(), *proof.tests(_expects_success(predicted, traced, proof))]
+        details += [*proof.causes(), *proof.watched.steps(),
+                    *proof.tests(_expects_success(predicted, traced, proof))]
     return Answer(
         word, summary=summary, question=f"Can {question.source.title} reach {_destination(question, traced)}?",
         details=details, notes=notes, paths=traced, unchecked=unchecked, caveat=_caveat(question, proof),
@@ -185,7 +186,9 @@ def _conclude(question: Question, paths: Sequence[Path], remarks: Findings, proo
     if watched.failed and len(watched.failed) < len(watched.paths):
         others = _some(sorted(path.target for path in watched.paths if not path.loss))
         failed = len(watched.failed) + proof.has_first_failed
-        return Word.PARTLY, f"Not always. {failed} of {proof.planned} real connections fail. The others reach {others}."
+        unseen = f", and no node saw {proof.unseen}" if proof.unseen else ""
+        return Word.PARTLY, (f"Not always. {failed} of {proof.planned} real connections fail{unseen}. "
+                             f"The others reach {others}.")
     if watched.failed and not proof.has_answered:
         return Word.NO, "No. No node saw the request." if watched.is_unseen else "No. Real connections fail."
     if word in (Word.YES, Word.UNKNOWN):
@@ -209,6 +212,9 @@ def _objection(proof: Proof) -> tuple[Word, str] | None:
         return Word.PARTLY, f"Not always. Real connections to {failing} fail."
     if proof.loses_large_packets:
         return Word.PARTLY, "Not always. Connections open, but their full-sized packets vanish."
+    if proof.unseen:
+        return Word.UNKNOWN, (f"Unknown. Only {proof.planned - proof.unseen} of {proof.planned} connections of the "
+                              "client have arrived at a node that watched.")
     if proof.is_incomplete:
         return Word.UNKNOWN, f"Unknown. Only {proof.worked} of {proof.planned} real connections are shown to work."
     return (Word.UNKNOWN, f"Unknown. Connections open. {proof.doubt}.") if proof.doubt else None
@@ -221,6 +227,8 @@ def _contradicts_no(question: Question, paths: Sequence[Path], proof: Proof) -> 
 
 
 def _caveat(question: Question, proof: Proof | None) -> str:
+    if proof and proof.is_uncounted and not proof.has_failed:
+        return "A prediction: only the printed command shows whether all connections arrive."
     if proof and (proof.watched.answered or proof.has_failed or proof.working):
         return ""
     if question.destination.is_tested:
@@ -266,7 +274,8 @@ def _details(word: Word, paths: Sequence[Path], unchecked: Sequence[str], proof:
     if word is Word.YES and unchecked:
         yield "Not checked", "; ".join(unchecked)
     if proof:
-        yield from proof.watched.lines()
+        yield from proof.hints()
+        yield from proof.watched.losses()
     example = proof.watched.example if proof else paths[0]
     if word is Word.YES and example:
         yield from (("Rule", f"{visit.node}: {describe_step(step)}")

@@ -12,6 +12,7 @@ from ....module_utils.diagnosis.cause import Status
 from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.messages import first_names
 from ....module_utils.probes.model import LOST, TCP, AttemptOutcome
+from ....module_utils.probes.series import RATE_LIMIT_HINT, has_stopped_working
 from ..connect.findings import MEASURED_MTU
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, refutes_mtu
 from ..connect.measurement import Result
@@ -78,6 +79,7 @@ class Proof:
                        if target in probes.attempts]
         self._result = judge_connection(probes.frontend, needs_listener=True).result if probes.frontend else None
         self.watched = Watched(question, paths, probes.pursuit.paths if probes.pursuit else ())
+        self._client_paths = probes.pursuit.client_paths if probes.pursuit else {}
         #: Whether a connection to the frontend has failed, and whether one has worked.
         self.has_first_failed = self._result is Result.PROBABLY_FAILS
         self.has_failed = self.has_first_failed or bool(self.watched.failed)
@@ -102,7 +104,33 @@ class Proof:
     @property
     def is_incomplete(self) -> bool:
         """Whether a connection has worked, but not all that a Yes needs were answered."""
-        return 0 < self.worked < self._probes.planned
+        return 0 < self.worked < self._probes.planned and not self.is_uncounted
+
+    @property
+    def is_uncounted(self) -> bool:
+        """Whether a client outside was seen without tags. Nothing then shows how many connections it has opened."""
+        return not all(path.is_tagged for path in self.watched.paths)
+
+    @property
+    def unseen(self) -> int:
+        """How many numbered connections of a client outside no node has seen, although others have arrived."""
+        return self.planned - len(self._client_paths) if self._client_paths else 0
+
+    @property
+    def _may_be_rate_limited(self) -> bool:
+        """Whether only the first connections have worked: of all, or of those to each endpoint that has failures."""
+        if self._client_paths:
+            return has_stopped_working([self._client_paths.get(number) in self.watched.answered
+                                        for number in range(self.planned)])
+        # An endpoint that was dead from the start can get the last connections by chance.
+        targets = {path.target for path in self.watched.failed} - {endpoint.target for endpoint in self._failed}
+        if not targets:
+            return False
+        paths = self.watched.paths
+        if has_stopped_working([self._result is Result.WORKS, *(not path.loss for path in paths)]):
+            return True
+        return all(has_stopped_working([not path.loss for path in paths if path.target == target])
+                   for target in targets)
 
     @property
     def planned(self) -> int:
@@ -144,7 +172,7 @@ class Proof:
     @property
     def proved(self) -> set[str]:
         """The subjects of ``coverage.py`` that need no longer be named as not checked."""
-        if not self._question.source.node and self.watched.answered:
+        if not self._question.source.node and self.watched.answered and not self.unseen:
             is_complete = self._paths.keys() <= set(self.watched.reached)
             return {coverage.ANNOUNCEMENT, coverage.NETWORK_BETWEEN} if is_complete else {coverage.ANNOUNCEMENT}
         if self._result is not Result.WORKS:
@@ -175,7 +203,7 @@ class Proof:
         return is_direct and targets <= {endpoint.target for endpoint in self._tried if endpoint.passes_large_packets}
 
     def findings(self) -> dict[Finding, set[str]]:
-        """Return the failures that only packets have shown, each with the node of its endpoint."""
+        """Return the failures that only packets have shown, each with the node of its loss or its endpoint."""
         findings = [(ENDPOINT_FAILS.finding(f"a real connection to {endpoint.name} fails: {endpoint.attempt.detail}"),
                      endpoint.node) for endpoint in self.failing]
         findings += [self._of_large_packets(endpoint) for endpoint in self._tried if endpoint.is_hit]
@@ -190,7 +218,7 @@ class Proof:
         text = f"{endpoint.vanished}. With the full size, {loss_text(loss)}"
         if refutes_mtu(loss):
             return MEASURED_MTU.finding(f"{text}. There, {cause_text(loss)}")._replace(fix=fix_of(loss)), loss.node
-        return MEASURED_MTU.finding(text), endpoint.node
+        return MEASURED_MTU.finding(text), loss.node
 
     def causes(self) -> Iterator[tuple[str, str]]:
         """Yield labels and texts for the findings, and for large packets that vanish without harm."""
@@ -208,6 +236,15 @@ class Proof:
         losing = [endpoint for endpoint in self._tried if endpoint.vanished]
         yield from (("Warning", endpoint.vanished) for endpoint in losing[:_MAX_NAMED] if not endpoint.is_hit)
 
+    def hints(self) -> Iterator[tuple[str, str]]:
+        """Yield what the number and the order of the failed connections suggest."""
+        if self._may_be_rate_limited:
+            yield "Check", f"Of the real connections, {RATE_LIMIT_HINT}. It can still block the source"
+        if self.unseen:
+            yield "Check", (f"No node saw {self.unseen} of the client's connections. Check each next hop of the "
+                            "routers and load balancers in front of the nodes. If the command ended after the watch, "
+                            "raise nodenet_watch. If not all nodes watched, raise nodenet_max_nodes")
+
     def tests(self, expected: bool | None) -> Iterator[tuple[str, str]]:
         """Yield labels and texts. ``expected``: whether the traces say that all connections work, or that none does."""
         if self.doubt and not expected:
@@ -221,12 +258,12 @@ class Proof:
     def _about_frontend(self, expected: bool | None) -> str:
         attempt, watched = self._probes.frontend, self.watched
         if attempt is None and watched.paths:
-            return f"The client's connection: {watched.distinct[0].attempt.detail}."
+            return self._about_client()
         if attempt is None:
             return f"No real connection was tried: {self._probes.problem}"
         text = f"Real connection: {attempt.detail}."
         if self.worked or self.has_failed:
-            text += f" {self.worked} of {self.planned} worked."
+            text += f" {self._tally()}"
         if self.worked and (self.has_failed or self.is_incomplete):
             return text
         if attempt.outcome == AttemptOutcome.IGNORED and watched.failed:
@@ -236,6 +273,17 @@ class Proof:
         if attempt.outcome == AttemptOutcome.INTERCEPTED:
             return f"{text} That proves nothing, because a sidecar accepts each connection."
         return f"{text} {self._comparison(expected)}"
+
+    def _about_client(self) -> str:
+        text = f"The client's connection: {self.watched.distinct[0].attempt.detail}."
+        if self.is_uncounted:
+            return text
+        text += f" {len(self._client_paths)} of {self.planned} arrived."
+        return f"{text} {self._tally()}" if self.worked or self.has_failed else text
+
+    def _tally(self) -> str:
+        duration = f", over {self.watched.seconds:.1f} s" if self.watched.seconds else ""
+        return f"{self.worked} of {self.planned} worked{duration}."
 
     def _comparison(self, expected: bool | None) -> str:
         if self.server_failures and not self.has_failed:

@@ -17,6 +17,7 @@ from ....module_utils.probes.model import (
     ARRIVED,
     ECHO,
     LOST,
+    SERIES_SECONDS,
     TCP,
     TRIES,
     UDP,
@@ -40,6 +41,8 @@ from .question import Question
 MOST_ENDPOINTS = 20
 #: The tagged connections to a port that must get few, and at most to a frontend with many endpoints.
 _FEW_COPIES, _MOST_TO_FRONTEND = 2, 80
+#: How many numbered connections a client outside the cluster opens, unless the port must get few.
+_CLIENT_CONNECTIONS = 8
 #: For so many endpoints, full-sized packets that have vanished are followed.
 _MOST_LARGE = 3
 #: Runs a request on the node that is being read. Returns the response, or why there is none.
@@ -60,6 +63,8 @@ class Probes:
     #: What the nodes at both ends expect of the echo requests, if large ones have vanished.
     echoes: dict[str, list[Prediction]] = field(default_factory=dict)
     seconds: float = 3
+    #: See ``Pursuit``.
+    duration: float = SERIES_SECONDS
     #: How long a client outside the cluster is awaited.
     client_seconds: int = 0
     pursuit: Pursuit | None = None
@@ -114,8 +119,9 @@ class Probes:
         owners.update({address: name for name in question.nodes for address in question.addresses_of(name)})
         if question.address:
             owners[question.address] = node
-        connections = self._followed(len({path.endpoint for path in paths}))
+        connections = self._followed(question, len({path.endpoint for path in paths}))
         if self.client_seconds:
+            self.planned = client_connections(question)
             # Any node can get the packets for a load balancer.
             nodes += question.nodes
             connections = [Connection(question.address, frontend.address, frontend.port,
@@ -126,6 +132,7 @@ class Probes:
                                addresses)
         self.pursuit.expects_loss = bool(self.client_seconds or large) or self._has_failed
         self.pursuit.uids = question.uids
+        self.pursuit.duration = self.duration
         self.pursuit.client_seconds = self.client_seconds
         self.pursuit.client_ports = sorted(set(map(_port_of, question.endpoints.values())))
         return self.pursuit
@@ -148,14 +155,14 @@ class Probes:
                                Connection(echo.address, echo.source, 0, ECHO, self.back[target][-1].mtu)))
         return echoes
 
-    def _followed(self, choices: int) -> list[Connection]:
+    def _followed(self, question: Question, choices: int) -> list[Connection]:
         """Return the connections that are opened again with a tag. Nothing gets one that has not got one before."""
         if self.frontend is None:
             return []
         copies = COPIES if self._has_failed else _FEW_COPIES
         # With so many, the chance to miss one of the endpoints is below 1 %.
         count = max(min(math.ceil(choices * (math.log(choices or 1) + 5)), _MOST_TO_FRONTEND), TRIES - 1)
-        if any(attempt.connection.port in SENSITIVE_PORTS for attempt in (self.frontend, *self.attempts.values())):
+        if _may_lock_out(question):
             count = copies = _FEW_COPIES
         self.planned = count + 1
         failed = [attempt.connection for attempt in self.attempts.values()
@@ -188,6 +195,19 @@ class Probes:
         self.frontend = next((attempt for result in response.trials for attempt in result.attempts
                               if attempt.connection == connection), None)
         self.problem = self.problem or response.trials[-1].problem
+
+
+def client_connections(question: Question) -> int:
+    """Return how many connections a client outside the cluster has to open."""
+    return _FEW_COPIES + 1 if _may_lock_out(question) else _CLIENT_CONNECTIONS
+
+
+def _may_lock_out(question: Question) -> bool:
+    """Return whether the frontend, its Service or an endpoint has the port of a server that punishes handshakes."""
+    ports = {question.frontend.port, *map(_port_of, question.endpoints.values())}
+    if question.frontend.service:
+        ports.add(question.frontend.service.port)
+    return not SENSITIVE_PORTS.isdisjoint(ports)
 
 
 def _vanished(results: Mapping[str, Sequence[Sizes]], target: str) -> bool:

@@ -15,6 +15,7 @@ from ....module_utils.finding import BROKEN, Code
 from ....module_utils.messages import first_names
 from ....module_utils.probes.model import TRIES, NameQuery, ProbeRequest, ProbeResponse, Resolution
 from ....module_utils.probes.resolver import NOT_FOUND
+from ....module_utils.probes.series import RATE_LIMIT_HINT
 from ..connect.findings import DNS_SILENT
 from .addresses import read_addresses
 from .follow import Follower
@@ -60,6 +61,8 @@ class NameLookup:
         """Return how the servers have failed, each time or at times."""
         counts = Counter(f"{error or 'no reply'} for {name}" for name, error in resolution.failures)
         replies = first_names([text for text, _count in counts.most_common()])
+        if resolution.has_stopped:
+            replies += f"; {RATE_LIMIT_HINT}"
         return Cause(DNS_SILENT, f"{len(resolution.failures)} of {TRIES} lookups of {self._name} at "
                      f"{', '.join(resolution.servers)} fail: {replies}",
                      fix="Check the log of each pod or host behind that address, and each upstream server to which "

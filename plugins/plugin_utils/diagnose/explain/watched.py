@@ -65,6 +65,17 @@ class Watched:
         return [*self.by_loss.values(), *{path.target: path for path in self.paths if not path.loss}.values()]
 
     @property
+    def seconds(self) -> float:
+        """The time from the first connection to the last. The clocks of two nodes are never compared."""
+        times: dict[str, list[float]] = {}
+        for path in self.paths:
+            if path.node:
+                times.setdefault(path.node, []).append(path.attempt.time)
+            elif path.request:
+                times.setdefault(path.request[0].node, []).append(path.request[0].seen.time)
+        return max((max(of_node) - min(of_node) for of_node in times.values()), default=0)
+
+    @property
     def is_unseen(self) -> bool:
         """Whether no node has seen the client outside."""
         return any(loss.place == Place.UNSEEN for loss in self.by_loss)
@@ -93,15 +104,17 @@ class Watched:
         return {PACKET_LOST.finding(loss_with_cause(loss), [subject])._replace(fix=fix_of(loss)):
                 set(filter(None, loss.nodes)) for loss in self.by_loss}
 
-    def lines(self) -> Iterator[tuple[str, str]]:
-        """Yield the steps and the place of each loss. Without a loss, yield the steps of one connection."""
+    def steps(self) -> Iterator[tuple[str, str]]:
+        """Yield the steps of each loss, in the order of :meth:`losses`. Without one, yield those of one connection."""
         for path in list(self.by_loss.values())[:_MOST_PLACES] or self.paths[:1]:
             if steps := step_lines(path):
                 yield "Seen", "\n".join(steps)
-            if path.loss is None:
-                continue
-            yield "Lost", f"{loss_text(path.loss)} ({PACKET_LOST.name})"
-            yield from self._cause(path.loss, path)
+
+    def losses(self) -> Iterator[tuple[str, str]]:
+        """Yield the place of each loss, with its cause."""
+        for loss, path in list(self.by_loss.items())[:_MOST_PLACES]:
+            yield "Lost", f"{loss_text(loss)} ({PACKET_LOST.name})"
+            yield from self._cause(loss, path)
         if len(self.by_loss) > _MOST_PLACES:
             yield "Lost", f"at {len(self.by_loss) - _MOST_PLACES} more places, which the page shows"
 
