@@ -162,8 +162,8 @@ def count_of(entries: Sequence[Entry]) -> str:
         return ""
     edits, losing = sum(bool(entry.edits) for entry in counted), sum(entry.is_loss for entry in counted)
     others = len(counted) - edits
-    parts = [counted_as(edits, "edit", "edits"), counted_as(others, "other entry", "other entries")]
-    text = " and ".join(parts) if edits and others else parts[0] if edits else counted_as(others, "entry", "entries")
+    parts = [counted_as(edits, "edit", "edits"), counted_as(others, "other item", "other items")]
+    text = " and ".join(parts) if edits and others else parts[0] if edits else counted_as(others, "item", "items")
     return f"{text}, {losing} with {'a loss' if losing == 1 else 'losses'}" if losing else text
 
 
