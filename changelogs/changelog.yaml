@@ -1544,9 +1544,12 @@ releases:
         - All - Step 1. Run ``site.yml --check --diff`` or ``plan`` with the new version.
           A null, an empty text or a wrong value that now fails is named there, before
           anything is written.
-        - All - Step 2. On nodes with nft 1.1.2 or later and rules in nftables, run
-          the role or ``apply`` once before kube-proxy or Felix starts there. That
-          repairs the sets of earlier releases.
+        - All - Step 2. On nodes with nft 1.1.2 or later and rules in nftables, run the
+          role or ``apply`` once before kube-proxy or Felix starts there. That repairs the
+          sets of earlier releases, which ``nftables_readiness`` reports as ``nft_crash``.
+          They crash an image in which ``nft --version`` prints 1.0.6, such as those of
+          kube-proxy from before July 2026. Images with nft 1.0.6.1, and Calico 3.31.6 and
+          3.32.1, are not affected.
         - Change windows - ``losses`` in ``kube_nat_refuse`` or ``calico_nat_refuse``
           now means the same as in ``node_refuse``. It refuses the losses of all modules
           of the host, also in ``plan``, and each of these variables applies to each
@@ -1557,6 +1560,9 @@ releases:
         - Change windows - a preview that refuses ``losses`` also fails if an effect
           is unknown only because its input lacks Pods, Calico's objects or the previous
           manifest. Complete the export, or accept the object with ``nodenet_accept``.
+        - Change windows - earlier releases did not record changes without a guard.
+          ``rollback`` finds only those that stored or removed a last-applied
+          configuration, by the times of the files, and warns that others may be missing.
         - Change windows - the terminal no longer shows the table of chains and rules,
           and the sentences in ``changes`` have new wording. Scripts should read ``entries``
           or ``groups`` in ``plan.json``. ``plan.md`` still has the table.
@@ -1564,19 +1570,24 @@ releases:
           configuration, and the directory in which they do. ``apply`` refuses other
           values. Give ``plan`` the same ``node_persistence``, ``*_remember`` and
           ``node_state_dir`` as ``apply``.
-        - 'General - each playbook checks the type, choices and limits of its variables
-          before it reads a cluster or a node. These inputs now fail. In ``plan``
-          and ``molecule_init``, an unknown effect in ``nodenet_refuse``, such as
-          ``loss``. In ``plan`` and ``apply``, one in any ``*_refuse`` of any host,
-          also if its module is switched off. An empty text for ``nodenet_dir``, ``nodenet_cluster_file``,
-          ``nodenet_reports`` or ``follow_state_dir``. Null or a list as an item of
-          ``nodenet_reports``. ``false`` for ``nodenet_serial`` or ``nodenet_proposed_base``.
-          Several paths in ``nodenet_saves``. ``true`` or ``false`` for a number,
-          and ``0`` for a path or for a list of names. A word other than true or false
-          in ``nodenet_slice`` or ``nodenet_follow_floating_ips``. Any wrong value
-          that a run did not use, such as ``nodenet_pod_deadline: 0`` without pods,
-          or ``nodenet_commit_confirm_timeout: 1`` without a guard. Correct the value,
-          or remove the variable.'
+        - General - each playbook checks the type, choices and limits of its variables
+          before it reads a cluster or a node. The invalid variables below now fail.
+          Correct the value, or remove the variable.
+        - General - invalid variable - ``false`` for ``nodenet_serial`` or
+          ``nodenet_proposed_base``, a boolean for a number, or ``0`` for a path or a list
+          of names.
+        - General - invalid variable - a word other than true or false in
+          ``nodenet_slice`` or ``nodenet_follow_floating_ips``.
+        - 'General - invalid variable - a wrong value that the run does not use, such as
+          ``nodenet_pod_deadline: 0`` without pods, or ``nodenet_commit_confirm_timeout:
+          1`` without a guard.'
+        - General - invalid variable - an empty text for ``nodenet_dir``,
+          ``nodenet_cluster_file``, ``nodenet_reports`` or ``follow_state_dir``.
+        - General - invalid variable - an unknown effect, such as ``loss``. ``plan`` and
+          ``molecule_init`` refuse it in ``nodenet_refuse``. ``plan`` and ``apply`` refuse
+          it in each ``*_refuse`` of each host, also if that module is switched off.
+        - General - invalid variable - null or a list inside ``nodenet_reports``, or
+          several paths in ``nodenet_saves``.
         - 'Modules - a null or an empty text that replaces a value of the last run
           fails before any write, if it would remove or change a rule or lift a restriction.
           This applies to tasks, the roles, ``plan`` and ``apply``. These inputs now
@@ -1648,7 +1659,7 @@ releases:
           needs no separate run for the prerequisites. Rules that cannot be read without
           the command are an error that names them.
         - Modules - on a node with nft 1.1.2 or later, as on Debian 13, the sets and
-          maps in nftables no longer crash nft 1.0.6 in the images of kube-proxy and
+          maps in nftables no longer crash nft 1.0.6 in older images of kube-proxy and
           Calico. That stopped a running kube-proxy, and it could not take a node
           back. The next run repairs the sets of earlier releases without a gap for
           packets, and reports that as a change.

@@ -27,7 +27,7 @@ from .context import RunContext
 #: Stands for all anonymous maps of a table. The kernel chooses their names.
 _IN_RULES = "maps in rules"
 _MOST_NAMES = 20
-_CRASH = "nft 1.0.6 in the images of kube-proxy and Calico"
+_CRASH = "nft 1.0.6 in older images of kube-proxy and Calico"
 
 
 class SetOrigin(NamedTuple):

@@ -24,7 +24,7 @@ from .switch import Switch, SwitchCheck
 _NEWER_IMAGE = "or use an image of kube-proxy with nft 1.0.6.1, 1.1.2 or later"
 NFT_CRASH = Code(
     "nft_crash", WARNING, "nft 1.1.2 or later has written a set, in any table, that crashes the nft 1.0.6 in "
-    "kube-proxy's image. kube-proxy then writes no rule",
+    "older images of kube-proxy. kube-proxy then writes no rule",
     f"Declare these sets with typeof instead of type, {_NEWER_IMAGE}")
 
 

@@ -116,6 +116,6 @@ def _try_command(nft: str, _installed_at: int) -> bool:
 
 def without_safe_form(reason: object) -> str:
     """Return the message for a node whose nft cannot write through a private copy."""
-    return ("the nft of this node creates sets that crash nft 1.0.6 in the images of kube-proxy and Calico. Their safe "
-            f"form needs a private network namespace, but {reason}. Allow network namespaces (CAP_SYS_ADMIN and the "
-            "sysctl user.max_net_namespaces), or install an nft before 1.1.2")
+    return ("the nft of this node creates sets that crash nft 1.0.6 in older images of kube-proxy and Calico. Their "
+            f"safe form needs a private network namespace, but {reason}. Allow network namespaces (CAP_SYS_ADMIN and "
+            "the sysctl user.max_net_namespaces), or install an nft before 1.1.2")
