@@ -39,15 +39,16 @@ nav:
   - Write rules:
       - Modules: writing-rules.md
       - Roles and daily changes: review.md
+      - Variables: variables.md
       - Change window: runbook.md
       - Plans and effects: plans.md
-      - Preview manifests: preview.md
       - Test with Molecule: molecule.md
       - Run in CI: ci.md
       - Replace kube-proxy: follow.md
       - Switch to nftables: nftables.md
   - Diagnose:
       - Audit: audit.md
+      - Preview manifests: preview.md
       - Explain an outage: explain.md
       - Saved files: files.md
       - What an audit checks: checks.md

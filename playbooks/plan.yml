@@ -1,5 +1,5 @@
 ---
-# Shows in one table what apply.yml would change on each node. Changes no rules, but stores the cluster file in the
+# Summarises what apply.yml would change on each node. Changes no rules, but stores the cluster file in the
 # cache of the nodes. Writes the report plan.html, and plan.json, which apply.yml can enforce.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.plan

@@ -10,8 +10,14 @@ for number in 1 2; do
   ip -n "node$number" link set peer up
   ip -n "node$number" addr add "192.0.2.1$number/24" dev eth0
 done
-mkdir group_vars
-cat >group_vars/all.yml <<'END'
+# The README begins in a checkout, and writes this file before its example.
+touch cluster.nodenet.yml
+# These variables stand for SSH, so they apply only with the user of the README.
+ansible-playbook() {
+  [[ " $* " == *" --user admin "* ]] && command ansible-playbook "$@" -i ~/simulated.yml
+}
+printf 'all:\n  vars:\n' >~/simulated.yml
+sed 's/^/    /' >>~/simulated.yml <<'END'
 ansible_connection: metal.nodenet.netns
 ansible_python_interpreter: "{{ ansible_playbook_python }}"
 ansible_become: false
@@ -21,8 +27,11 @@ node_prerequisites: false
 node_families: [ipv4]
 persistence_units: never
 END
-cat >cluster.json <<'END'
+kubectl() { cat ~/cluster.json; }
+cat >~/cluster.json <<'END'
 {"apiVersion": "v1", "kind": "List", "items": [
+ {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node1"}},
+ {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node2"}},
  {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"},
   "spec": {"clusterIP": "10.96.0.80", "ports": [{"name": "http", "port": 80}]}},
  {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",

@@ -49,8 +49,6 @@ MOVED = {
     "rollback.md#rollback": "runbook.md#roll-back-or-remove",
     "tracing.md": "explain.md#trace-a-packet-on-one-node",
     "upgrades.md": "versions.md#upgrades",
-    "variables.md": "review.md",
-    "variables.md#roles-and-variables": "review.md",
     "without-ssh.md": "audit.md#clusters-without-ssh",
 }
 #: A link to a section keeps its anchor, unless the section has moved elsewhere. Without scripts, the page refreshes.
