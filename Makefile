@@ -15,6 +15,8 @@ RELEASE ?= bookworm
 BACKEND ?= nft
 DATAPLANE ?= iptables
 EXAMPLES ?= 5000
+LIVES ?= 30
+SEED ?=
 BENCH ?=
 PROXY ?= 1.31.4 1.34.3
 # A relative VENV is relative to the checkout.
@@ -67,7 +69,8 @@ help:
 	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
 	@echo "make mutations  Check that tests and scenarios detect faults built into the collection. 1 hour, needs root"
 	@echo "                Run some: SCENARIO=kube_nat, SCENARIO=tests for those of make test, or PART=2/12"
-	@echo "make fuzz       Test with EXAMPLES=5000 random inputs for each property. Hours, needs root"
+	@echo "make fuzz       Test LIVES=30 random lives of a fleet, and EXAMPLES=5000 random inputs for each property."
+	@echo "                Hours, needs root and micromamba. Run one life: SEED=7 LIVES=1 EXAMPLES=0"
 	@echo "make bench      Measure the performance. Needs root. Run some: BENCH=\"kernel fleet\""
 	@echo
 	@echo "make setup      Install what these commands need: missing Debian packages, and Python packages in"
@@ -140,8 +143,13 @@ mutations:
 
 fuzz:
 	@$(TOP)/tests/tools/setup.sh test
-	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(TOP)/tests/fuzz $(TOP)/tests/integration/follow/test_follow_random.py
-	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q -m hypothesis $(TOP)/tests/unit
+	@$(TOP)/tests/tools/setup.sh lab
+	@cd $(TOP)/tests && python -m live.life --lives=$(LIVES) $(SEED:%=--seed=%)
+ifneq ($(EXAMPLES),0)
+	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(SEED:%=--hypothesis-seed=%) $(TOP)/tests/fuzz \
+		$(TOP)/tests/integration/follow/test_follow_random.py
+	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(SEED:%=--hypothesis-seed=%) -m hypothesis $(TOP)/tests/unit
+endif
 
 bench:
 	@$(TOP)/tests/tools/setup.sh bench

@@ -60,7 +60,8 @@ install_debian_packages() {
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
             wg:wireguard-tools ethtool:ethtool" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
-            modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3" ;;
+            modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3
+            /lib/systemd/systemd:systemd" ;;
     esac
     missing=
     for pair in $commands; do

@@ -124,12 +124,3 @@ def test_a_later_run_of_another_controller_is_undone(fleet):
     assert fleet.saves() != before
     fleet.playbook("rollback").ok()
     assert fleet.saves() == before
-
-
-@pytest.mark.slow
-def test_an_apply_that_fails_after_its_canary_is_undone(fleet):
-    before = fleet.saves()
-    probe = {"name": "node1", "command": ["test", "{{ inventory_hostname }}", "=", "node1"], "retries": 0, "delay": 0}
-    fleet.playbook("apply", nodenet_probes=[probe], nodenet_serial=[1]).failed("1 changed, 1 rolled back")
-    fleet.playbook("rollback").ok()
-    assert fleet.saves() == before

@@ -66,11 +66,11 @@ def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> None:
+def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
                         node_prerequisites=False, persistence_units="never")
     start, before = foreign(fleet), fleet.saves()
-    # nodenet_plan may be set in the inventory, so plan and verify must ignore it.
+    # nodenet_plan may be set in the inventory, so plan must ignore it.
     fleet.playbook("plan", **PLAN).ok()
     assert fleet.saves() == before, "the plan wrote something"
 
@@ -80,30 +80,11 @@ def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> No
     text = fleet.nodes["node1"].save("ipv4")
     for part in ("KUBE-SVC-", "cali-nat-outgoing", "cali-cidr-block"):
         assert part in text
-    fleet.playbook("verify").ok()
     full = fleet.saves()
     again = fleet.playbook("apply").ok()
     assert not again.changed(), again.text
     assert again.stdout.endswith("\n2 nodes: 2 unchanged\n")
     assert fleet.saves() == full
-
-    # Another program flushes the tables. On a node with systemd, a timer runs the agent.
-    node1 = fleet.nodes["node1"]
-    for family in ("ipv4", "ipv6"):
-        for table in ("nat", "filter", "mangle"):
-            node1.iptables("-t", table, "-F", family=family)
-    fleet.playbook("verify").failed("Drift on: node1.")
-    healed = agent(fleet, "node1", "heal")
-    assert "KUBE-SVC-" in node1.save("ipv4"), healed.stderr
-
-    # Reboot: all rules are lost. On a node with systemd, a unit runs the agent at boot.
-    node1.close()
-    node1.open()
-    set_up(node1)
-    assert ":KUBE-" not in node1.save("ipv4")
-    restored = agent(fleet, "node1", "restore")
-    assert "KUBE-SVC-" in node1.save("ipv4"), restored.stderr
-    fleet.playbook("verify").ok()
 
     # Apply another service, and roll back.
     one_service = fleet.saves()
@@ -177,17 +158,6 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     assert "node2" not in run.stdout.partition("PLAY [Apply]")[2].partition("PLAY RECAP")[0]
     # No guard is left that would prevent another run.
     assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is None
-
-
-@pytest.mark.slow
-def test_a_failed_node_is_rolled_back_and_the_others_of_its_batch_are_confirmed(fleet: Fleet) -> None:
-    (fleet.folder / "probe.yml").write_text(yaml.safe_dump([{
-        "name": "Fail on the first", "ansible.builtin.assert": {"that": "inventory_hostname != 'node1'"}}]))
-    fleet.playbook("apply", nodenet_serial=[2], nodenet_probe_tasks="probe.yml").failed(
-        "node1: Fail on the first", "The node was rolled back.")
-    assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
-    assert ":KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
-    assert json.loads(agent(fleet, "node2", "status").stdout)["guard"] is None
 
 
 @pytest.mark.slow

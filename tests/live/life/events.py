@@ -17,13 +17,13 @@ PRECONDITIONS = {
     "down": lambda node: node.is_up,
     "up": lambda node: node.is_member and not node.is_up,
     "reboot": lambda node: node.is_up,
-    # kube-proxy notices a flush only after 30 seconds.
-    "flush": lambda node: node.is_up and not node.has_kube_proxy,
+    # kube-proxy notices a flush only after 30 seconds. The healing of the previous release is not under test.
+    "flush": lambda node: node.is_up and not node.has_kube_proxy and not node.is_old,
     "heal": lambda node: node.is_up and node.is_flushed,
     "follow": lambda node: node.is_up and (node.follower != "running" or node.is_old),
     "kill_follower": lambda node: node.is_up and node.follower == "running",
     "stop_follower": lambda node: node.is_up and node.follower == "running",
-    "lock_out": lambda node: node.is_followed,
+    "lock_out": lambda node: node.is_followed and not node.is_old,
     "let_in": lambda node: node.is_up and node.is_locked_out,
     "start_kube_proxy": lambda node: node.is_up and not node.has_kube_proxy,
     "stop_kube_proxy": lambda node: node.has_kube_proxy}
@@ -66,6 +66,8 @@ class Events:
         self._world.cluster.delete_node(host)
         self._machines[host].erase_disk()
         self._nodes[host] = NodeModel(is_member=False, is_up=False)
+        # The controller may have noted the last failure only for this node.
+        self._model.attempts[:] = ["failed" for outcome in self._model.attempts if outcome != "written"]
 
     def down(self, host):
         self._machines[host].shut_down()
@@ -125,8 +127,7 @@ class Events:
         node, machine = self._nodes[host], self._machines[host]
         self._world.cluster.authorize(host, may_read)
         machine.balancer.cut()
-        # The next write restarts the follower of the previous release.
-        node.is_locked_out, node.is_loading = not may_read, node.is_old and not may_read
+        node.is_locked_out, node.is_loading = not may_read, False
         if node.follower == "running":
             wait_until(has_noticed, "the follower has noticed its rights", longest_pause=3)
 

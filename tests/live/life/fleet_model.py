@@ -51,7 +51,6 @@ class NodeModel:
     last_run: int = 0
     undo: Undo | None = None
     has_later_changes: bool = False
-    has_failed_attempt: bool = False
 
     @property
     def shares_objects(self):
@@ -75,6 +74,8 @@ class FleetModel:
     #: The key of ``NULLABLE`` whose variable is null.
     null: str = ""
     runs: int = 0
+    #: The outcomes of the writes since the last one that has armed a guard.
+    attempts: list = field(default_factory=list)
 
     @property
     def objects(self):
@@ -133,21 +134,20 @@ class FleetModel:
         node.has_later_changes = not has_guard
         if "kube_nat_chains" in changed:
             node.has_followed_objects = node.shares_objects
-        node.rules = node.stored = rules
-        node.is_flushed = node.is_old = False
+        node.stored, node.is_old = rules, False
+        node.restore()
 
     def arm(self, hosts):
         """Begin a run that arms guards on these hosts."""
         self.runs += 1
-        for host, node in self.nodes.items():
-            node.has_failed_attempt = False
-            if host in hosts:
-                node.last_run = self.runs
+        self.attempts.clear()
+        for host in hosts:
+            self.nodes[host].last_run = self.runs
 
     def undone_by_rollback(self):
         """Return the nodes that have the newest run. docs/runbook.md, "Select the run", has the cases without any."""
         nodes = [self.nodes[host] for host in self.members]
-        if any(node.has_failed_attempt or not node.is_up for node in nodes):
+        if self.attempts[-1:] == ["refused"] or not all(node.is_up for node in nodes):
             return []
         newest = max(node.last_run for node in nodes)
         return [node for node in nodes if node.undo and node.undo.run == newest]

@@ -39,10 +39,11 @@ class Life:
                     self._take(step)
 
     def random_steps(self, seed, count):
-        """Yield the beginning and so many steps, each when the one before it has run."""
+        """Yield a beginning if the life has none, and so many steps, each when the one before it has run."""
         chance = random.Random(seed)
         self.log(f"# seed {seed}")
-        yield first_step(chance)
+        if not self.steps:
+            yield first_step(chance)
         for _number in range(count):
             yield next_step(chance, self._world.model, self._windows, self.steps[-1])
 

@@ -9,10 +9,11 @@ import re
 import shutil
 from typing import NamedTuple
 
-from live.life.traffic_model import ATTEMPTS, first_node, is_about, on_any_node, predict
+from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
 from live.life.world import demand, some
 from support.random_windows import FLOATING_IPS
 from support.waiting import wait_until
+from support.window_network import FAR
 
 #: What can happen while the guard of a node is armed.
 FAULTS = ("probe_fails", "guard_expires", "controller_dies", "controller_dies_and_node_reboots")
@@ -31,11 +32,23 @@ class Change(NamedTuple):
     followed: set
     export: str
 
+    @property
+    def may_have_losses(self):
+        """docs/plans.md, "The summary": to block a range without Services is a loss, even if no test connects to it."""
+        return bool(self.losses) or any(is_in(address, self.new[host].ranges - self.old[host].ranges)
+                                        for host in self.new for address in FAR.values())
+
     def is_part_of(self, other):
         """Return whether its hosts get the same change in both, apart from the rolling update."""
         return all(host in theirs and _without_pod(rules) == _without_pod(theirs[host])
                    for ours, theirs in ((self.old, other.old), (self.new, other.new)) for host, rules in ours.items()
                    ) and self.losses <= other.losses
+
+
+def _losses(old, new):
+    """docs/plans.md, "Nodes that join, leave or are down": a node without rules can lose only what its pods reach."""
+    return {attempt for attempt in predict(old).keys() - predict(new).keys()
+            if attempt.host != "neighbour" or old[first_node(attempt)].objects}
 
 
 def _without_pod(rules):
@@ -77,13 +90,18 @@ class Windows:
         self._world.export(export)
         old, new = model.rules(hosts), model.desired(hosts)
         # docs/plans.md, "Nodes that join, leave or are down": a verdict is only about the hosts that it has read.
-        change = Change(old, new, predict(old).keys() - predict(new).keys(),
+        change = Change(old, new, _losses(old, new),
                         {host for host in old if model.nodes[host].shares_objects},
                         (self._controller.folder / "cluster.json").read_text())
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 
-    def _has_obstacle(self, hosts):
-        """Return whether a run may fail for another reason than a loss."""
+    def _may_fail(self, change):
+        """Return whether a run has faulty input that its nodes need not notice."""
+        has_old_follower = any(self._model.nodes[host].is_old for host in change.followed)
+        return bool(self._model.null) or (has_old_follower and not self._model.export.has_dns)
+
+    def _must_fail(self, hosts):
+        """Return whether a run must fail for another reason than a loss."""
         return any(not self._model.nodes[host].is_up or self._model.lacks_input(host) for host in hosts)
 
     def review(self, way, limit=(), export="new"):
@@ -94,9 +112,11 @@ class Windows:
         run = self._world.run(*playbook, *options)
         report = self._controller.report(name)
         demand(report is None or report != older or not run.code, 1, f"the review has failed, and left an older {name}")
-        if self._has_obstacle(hosts):
+        if self._must_fail(hosts):
             demand(run.code and (not report or report["verdict"]["result"] != "no loss"), 1,
                    "the review says no loss, although a host is down or its input is incomplete")
+            return
+        if run.code and self._may_fail(change):
             return
         demand(report, 2, "the review has failed without a report")
         subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
@@ -108,7 +128,7 @@ class Windows:
         hidden = change.losses - review.shows(change.losses)
         demand(not hidden, 1, f"the review names {subjects}, but not {some(hidden)}")
         demand(run.code or not change.losses, 1, f"the review passes with {some(change.losses)}")
-        demand(change.losses or not run.code, 2, f"the review fails, and names {subjects}")
+        demand(change.may_have_losses or not run.code, 2, f"the review fails, and names {subjects}")
         shutil.copy(self._controller.folder / "reports" / name, self._controller.folder / "reports/reviewed.json")
         self.last_review = review
 
@@ -120,14 +140,16 @@ class Windows:
         serial = serial or fault in FAULTS[1:]
         command = [*_playbook(way, serial), *options, *_gate_options(review, pin, accept)]
         lacking = [host for host in change.old if model.lacks_input(host)]
-        has_obstacle = self._has_obstacle(hosts) or any(model.nodes[host].has_kube_proxy for host in hosts)
+        # docs/variables.md, "Empty, null and undefined": each node judges a null alone, so others may have written.
+        has_obstacle = self._must_fail(hosts) or self._may_fail(change) or any(
+            model.nodes[host].has_kube_proxy for host in hosts)
         may_be_refused = self._may_be_refused(change, pin, accept)
-        before = world.check_connections()
+        before, old_fleet = world.check_connections(), model.rules()
 
         run, guarded = self._run(command, change, fault, victim)
         has_fault = bool(fault) and victim in guarded
-        written = self._note_write(way, run, hosts, change, guarded, victim if has_fault else "")
         self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
+        written = self._note_write(way, run, model.desired(hosts), guarded, victim if has_fault else "")
         demand(run.code or not has_fault, 3, f"the run succeeds after {fault}")
         demand(not set(written) & set(lacking), 4 if model.null else 1, f"{lacking} got a null or an incomplete export")
         if self.outcome == "refused":
@@ -136,12 +158,17 @@ class Windows:
         if pin:
             self._check_pin(change, written)
         broken = before.keys() - world.check_connections(3 if run.code else 0).keys()
+        # No rule is to blame for a pod whose node is off.
+        broken &= _losses(old_fleet, model.rules())
         if self.outcome == "failed":
             # docs/runbook.md, "Apply": confirmed nodes keep the new state, so a failure can stop a move halfway.
+            # Its "Events": a reboot restores the last-applied configuration.
+            if has_fault and fault.endswith("reboots"):
+                broken = {attempt for attempt in broken if first_node(attempt) != victim}
             broken -= {attempt for attempt in broken - change.losses if attempt.destination in FLOATING_IPS}
         unaccepted = broken - self._accepted(broken, pin, accept)
         demand(not unaccepted, 1, f"broken: {some(unaccepted)}")
-        if again and not run.code:
+        if again and not run.code and not has_obstacle:
             second = world.run(*command)
             demand(not second.code and not second.changed(), 7, "the same command has failed or changed a node")
 
@@ -169,26 +196,26 @@ class Windows:
             self._events.reboot(victim)
         return run, guarded
 
-    def _note_write(self, way, run, hosts, change, guarded, rolled_back):
+    def _note_write(self, way, run, desired, guarded, rolled_back):
         """Tell the model what a run has done by its exit code, its probes and its recap. Return the changed hosts."""
         model = self._model
         if guarded:
             model.arm(guarded)
-        elif run.code or way == "apply":
-            for host in hosts:
-                model.nodes[host].has_failed_attempt = bool(run.code)
+        else:
+            model.attempts.append(self.outcome)
         changed = [host for host in guarded if host != rolled_back]
         if (node := model.nodes.get(rolled_back)) and node.shares_objects and not node.stored.objects:
             node.other_objects = node.rules.objects and model.objects
         if way == "role":
-            changed = [host for host in change.new if run.changed(host)]
+            changed = [host for host in desired if run.changed(host)]
         for host in changed:
-            model.write(host, change.new[host], has_guard=way == "apply")
+            model.write(host, desired[host], has_guard=way == "apply")
         if run.code:
             return changed
-        for host, rules in change.new.items():
-            model.nodes[host].rules = model.nodes[host].stored = rules
-        return list(change.new)
+        for host, rules in desired.items():
+            model.nodes[host].stored = rules
+            model.nodes[host].restore()
+        return list(desired)
 
     def _may_be_refused(self, change, pin, accept):
         review = self.last_review
@@ -202,7 +229,7 @@ class Windows:
                 return True
         if any(self._model.nodes[host].is_old for host in change.followed):
             return accept not in ("all", "no_gate")
-        return bool(change.losses) and accept not in ("all", "no_gate") and not (accept and is_reviewed)
+        return change.may_have_losses and accept not in ("all", "no_gate") and not (accept and is_reviewed)
 
     def _accepted(self, broken, pin, accept):
         """Return those of the broken connections that the operator has agreed to lose."""
@@ -236,7 +263,10 @@ class Windows:
         model = self._model
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
-        # docs/runbook.md, "Select the run": it stops rather than undo the later changes of a role.
+        # docs/runbook.md, "Select the run": an earlier failure keeps the run until an apply succeeds on its hosts, and
+        # a rollback stops rather than undo the later changes of a role.
+        if set(model.attempts) - {"written"} and not run.changed():
+            nodes = []
         demand(not (run.code and nodes) or any(node.has_later_changes for node in nodes), 3, "the rollback has failed")
         for host, node in model.nodes.items():
             if not run.code and any(node is undone for undone in nodes):

@@ -1,0 +1,39 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""One short life of a fleet. ``make fuzz`` runs random ones: see "Lives of a fleet" in CONTRIBUTING.md."""
+
+from __future__ import annotations
+
+from itertools import chain
+
+from live.life.life import Life, shortened
+from live.life.steps import parse
+
+STEPS = """
+begin way=role 'followed=["node2"]'
+edit 'node_ports=["192.0.2.0/24","2001:db8:1::/64"]'
+review way=role
+write way=apply pin=true accept=printed export=old fault=probe_fails victim=node3 pods=during
+rollback pods=before
+write way=apply accept=printed 'limit=["node1"]'
+write way=role
+rollback
+flush host=node1
+heal host=node1
+reboot host=node1
+"""
+
+
+def test_a_short_life(tmp_path):
+    life = Life(tmp_path)
+    try:
+        life.run(chain(parse(STEPS), life.random_steps(seed=1, count=3)))
+    finally:
+        print(log := (tmp_path / "steps").read_text())
+    assert all(life.counts[f"write was {outcome}"] for outcome in ("failed", "written", "refused"))
+    assert list(map(str, parse(log))) == list(map(str, life.steps)) and len(life.steps) == 14
+
+
+def test_a_shortened_life_keeps_only_the_steps_that_its_failure_needs():
+    assert shortened(list(range(16)), lambda steps: {3, 11} <= set(steps)) == [0, 3, 11, 15]
