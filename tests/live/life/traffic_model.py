@@ -199,4 +199,7 @@ def is_about(attempt, subjects):
     networks = [name for name in subjects if name[0].isdigit() or name.startswith("fd00")]
     if attempt.service:
         return attempt.service in services
+    if attempt.host in ALL_PODS and any(name.startswith("pods of the pool") for name in subjects):
+        # An option of masquerading concerns no single pool.
+        networks += [*STORAGE.values()]
     return is_in(attempt.source, networks) or is_in(attempt.destination, networks)

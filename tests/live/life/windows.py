@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 from typing import NamedTuple
@@ -68,7 +69,7 @@ class Review(NamedTuple):
     def shows(self, attempts):
         """Return those connections of which it has said that they will fail."""
         working = predict(self.change.new)
-        # docs/review.md, "Accept a loss": an exact name stays valid in batches, with --limit and while pods move.
+        # docs/plans.md, "Accept a loss": an exact name stays valid in batches, with --limit and while pods move.
         failing = {on_any_node(attempt) for attempt in ATTEMPTS
                    if attempt not in working and first_node(attempt) in (None, *self.change.new)}
         return {attempt for attempt in attempts if on_any_node(attempt) in failing and is_about(attempt, self.subjects)}
@@ -129,6 +130,7 @@ class Windows:
         demand(not hidden, 1, f"the review names {subjects}, but not {some(hidden)}")
         demand(run.code or not change.losses, 1, f"the review passes with {some(change.losses)}")
         demand(change.may_have_losses or not run.code, 2, f"the review fails, and names {subjects}")
+        demand(printed or not run.code, 1, "the refusal has no option that accepts it by names")
         shutil.copy(self._controller.folder / "reports" / name, self._controller.folder / "reports/reviewed.json")
         self.last_review = review
 
@@ -239,7 +241,7 @@ class Windows:
         if not accept or not review:
             return set()
         if accept == "names" and not pin:
-            # docs/review.md, "Accept a loss": a name without codes accepts every loss of its subject.
+            # docs/plans.md, "Accept a loss": a name without codes accepts every loss of its subject.
             return {attempt for attempt in broken if is_about(attempt, review.subjects)}
         return review.shows(broken)
 
@@ -287,7 +289,9 @@ def _gate_options(review, pin, accept):
     if accept == "no_gate":
         return ["-e", '{"node_refuse": []}']
     options = ["-e", "nodenet_plan=reports/reviewed.json"] if pin else []
-    names = {"all": "*", "printed": review and review.printed, "names": review and ",".join(review.subjects)}
+    names = {"all": "*", "printed": review and review.printed}
     if names.get(accept):
         options += ["-e", f"nodenet_accept={names[accept]}"]
+    elif accept == "names" and review:
+        options += ["-e", json.dumps({"nodenet_accept": review.subjects})]
     return options
