@@ -1544,12 +1544,12 @@ releases:
         - All - Step 1. Run ``site.yml --check --diff`` or ``plan`` with the new version.
           A null, an empty text or a wrong value that now fails is named there, before
           anything is written.
-        - All - Step 2. On nodes with nft 1.1.2 or later and rules in nftables, run the
-          role or ``apply`` once before kube-proxy or Felix starts there. That repairs the
-          sets of earlier releases, which ``nftables_readiness`` reports as ``nft_crash``.
-          They crash an image in which ``nft --version`` prints 1.0.6, such as those of
-          kube-proxy from before July 2026. Images with nft 1.0.6.1, and Calico 3.31.6 and
-          3.32.1, are not affected.
+        - All - Step 2. On nodes with nft 1.1.2 or later and rules in nftables, run
+          the role or ``apply`` once before kube-proxy or Felix starts there. That
+          repairs the sets of earlier releases, which ``nftables_readiness`` reports
+          as ``nft_crash``. They crash an image in which ``nft --version`` prints
+          1.0.6, such as those of kube-proxy from before July 2026. Images with nft
+          1.0.6.1, and Calico 3.31.6 and 3.32.1, are not affected.
         - Change windows - ``losses`` in ``kube_nat_refuse`` or ``calico_nat_refuse``
           now means the same as in ``node_refuse``. It refuses the losses of all modules
           of the host, also in ``plan``, and each of these variables applies to each
@@ -1561,8 +1561,8 @@ releases:
           is unknown only because its input lacks Pods, Calico's objects or the previous
           manifest. Complete the export, or accept the object with ``nodenet_accept``.
         - Change windows - earlier releases did not record changes without a guard.
-          ``rollback`` finds only those that stored or removed a last-applied
-          configuration, by the times of the files, and warns that others may be missing.
+          ``rollback`` finds only those that stored or removed a last-applied configuration,
+          by the times of the files, and warns that others may be missing.
         - Change windows - the terminal no longer shows the table of chains and rules,
           and the sentences in ``changes`` have new wording. Scripts should read ``entries``
           or ``groups`` in ``plan.json``. ``plan.md`` still has the table.
@@ -1573,21 +1573,21 @@ releases:
         - General - each playbook checks the type, choices and limits of its variables
           before it reads a cluster or a node. The invalid variables below now fail.
           Correct the value, or remove the variable.
-        - General - invalid variable - ``false`` for ``nodenet_serial`` or
-          ``nodenet_proposed_base``, a boolean for a number, or ``0`` for a path or a list
-          of names.
-        - General - invalid variable - a word other than true or false in
-          ``nodenet_slice`` or ``nodenet_follow_floating_ips``.
-        - 'General - invalid variable - a wrong value that the run does not use, such as
-          ``nodenet_pod_deadline: 0`` without pods, or ``nodenet_commit_confirm_timeout:
+        - General - invalid variable - ``false`` for ``nodenet_serial`` or ``nodenet_proposed_base``,
+          a boolean for a number, or ``0`` for a path or a list of names.
+        - General - invalid variable - a word other than true or false in ``nodenet_slice``
+          or ``nodenet_follow_floating_ips``.
+        - 'General - invalid variable - a wrong value that the run does not use, such
+          as ``nodenet_pod_deadline: 0`` without pods, or ``nodenet_commit_confirm_timeout:
           1`` without a guard.'
-        - General - invalid variable - an empty text for ``nodenet_dir``,
-          ``nodenet_cluster_file``, ``nodenet_reports`` or ``follow_state_dir``.
-        - General - invalid variable - an unknown effect, such as ``loss``. ``plan`` and
-          ``molecule_init`` refuse it in ``nodenet_refuse``. ``plan`` and ``apply`` refuse
-          it in each ``*_refuse`` of each host, also if that module is switched off.
-        - General - invalid variable - null or a list inside ``nodenet_reports``, or
-          several paths in ``nodenet_saves``.
+        - General - invalid variable - an empty text for ``nodenet_dir``, ``nodenet_cluster_file``,
+          ``nodenet_reports`` or ``follow_state_dir``.
+        - General - invalid variable - an unknown effect, such as ``loss``. ``plan``
+          and ``molecule_init`` refuse it in ``nodenet_refuse``. ``plan`` and ``apply``
+          refuse it in each ``*_refuse`` of each host, also if that module is switched
+          off.
+        - General - invalid variable - null or a list inside ``nodenet_reports``,
+          or several paths in ``nodenet_saves``.
         - 'Modules - a null or an empty text that replaces a value of the last run
           fails before any write, if it would remove or change a rule or lift a restriction.
           This applies to tasks, the roles, ``plan`` and ``apply``. These inputs now
@@ -1659,8 +1659,8 @@ releases:
           needs no separate run for the prerequisites. Rules that cannot be read without
           the command are an error that names them.
         - Modules - on a node with nft 1.1.2 or later, as on Debian 13, the sets and
-          maps in nftables no longer crash nft 1.0.6 in older images of kube-proxy and
-          Calico. That stopped a running kube-proxy, and it could not take a node
+          maps in nftables no longer crash nft 1.0.6 in older images of kube-proxy
+          and Calico. That stopped a running kube-proxy, and it could not take a node
           back. The next run repairs the sets of earlier releases without a gap for
           packets, and reports that as a change.
         - Molecule - the scenario finds the collection if ``collections_path`` in
@@ -1756,7 +1756,200 @@ releases:
     release_date: '2026-12-31'
   0.7.0:
     changes:
+      breaking_changes:
+        - Change windows - the ``*_refuse`` variables act alike in the roles, ``plan``,
+          ``apply`` and ``remove``. ``plan`` now fails on each effect that ``apply``
+          would refuse, the roles obey all effects in ``nodenet_refuse``, and ``remove``
+          obeys ``nodenet_refuse``. To remove all rules although losses are refused,
+          add ``-e 'nodenet_accept=*'``.
+        - 'Modules - To remove ``default/kubernetes`` or the last Service of ``kube-system``
+          from a node, run once with ``allow_empty: true``, ``kube_nat_allow_empty:
+          true`` or ``nodenet_allow_empty: true``. This includes a takeover from kube-proxy
+          with only some Services, and a new ``nodenet_select`` that leaves them out.
+          If your inventory always sets one of these variables, remove it to get the
+          check.'
+        - Roles - ``nodenet_plan`` as an extra variable or a variable of the play
+          was ignored, and now pins the role.
+      bugfixes:
+        - Change windows (preview) - a Service that has endpoints in the export, but
+          none by the manifests of the base, can be lost. An example is a workload
+          with ``replicas`` 0 that was scaled up by hand.
+        - Change windows (preview) - a Service that the export has and the base lacks
+          never counts as deleted. One more pod than ``replicas`` could let an outage
+          of such a Service pass. An old export can cause a false alarm instead, which
+          says how to renew it.
+        - Change windows (preview) - a host name and path that lose their working
+          backend are a loss, whichever Ingress or route serves them. This includes
+          a deleted Ingress, a faulty move to the Gateway API, the weight 0, a missing
+          ReferenceGrant and a missing listener. To remove a host name on purpose,
+          accept the name of its Service.
+        - Change windows (preview) - a line below ``REFUSED`` names only the files
+          that change its Service, pool, range or floating IP.
+        - 'Change windows (preview) - a webhook with ``failurePolicy: Ignore`` that
+          loses its backend gets a warning, and is no loss.'
+        - Change windows (preview) - an IP pool inside another one is not reported
+          for Calico 3.32.3, 3.33.0 and later versions, which do not crash on it.
+        - Change windows (preview) - deleting a whole directory of manifests deletes
+          its objects, and is no error. If the CI job renders the manifests with a
+          command, write the job again with ``molecule_init``.
+        - Change windows (preview) - the effect is unknown if other policies select
+          the pods behind a Service, as after a workload is renamed, or if a Service
+          loses the label of its ServiceMonitor.
+        - Change windows - ``plan`` and ``apply`` refuse a null in ``nodenet_cluster_objects``
+          that removes a rule or lifts a limit, as they do for ``kube_nat_services``.
+        - Change windows - ``rollback`` changes nothing after an ``apply`` that has
+          failed before it armed a guard, or after a refused real run of the role
+          ``node``. It used to undo the good run before it. It now prints the command
+          for that.
+        - Change windows - a host that fails before the role is named in the summary,
+          and the verdict is unknown.
+        - Change windows - a node port that closes only on link-local IPv6 addresses
+          is no longer a loss.
+        - Change windows - a switch of the mode and ``nodeport_addresses`` no longer
+          list node ports that keep failing, and another action for blocked ranges
+          is one entry. The effects of a new address stand below its Service.
+        - Change windows - the first rules of a node are no loss, also with the traffic
+          policy ``Local``.
+        - Change windows - the generated CI job ``plan`` refuses only the losses that
+          a push adds, so a merged ``Accept-Loss`` no longer fails the following pushes.
+          The jobs also read that line if a squash has indented it. To get the new
+          jobs, move your CI file away, and run ``molecule_init`` again.
+        - Change windows - the summary shows each changed field of a Service with
+          its old and its new value, such as the affinity timeout, node ports, families
+          and the address of a load balancer. A renamed Service has one entry. Moving
+          endpoints no longer hide these edits.
+        - Diagnosis (explain) - A Yes for a client outside the cluster needs all numbered
+          connections of the printed command, and the answer says how many have arrived.
+          The command takes at least four seconds. With another program on the client,
+          the answer is marked as a prediction.
+        - Diagnosis - If real full-sized packets are lost on a known node, ``large-packets-lost``
+          belongs to that node. ``explain`` named the node of the endpoint, and ``verify``
+          that of the sender.
+        - Diagnosis - On a node where ``nodenet-follow`` has replaced kube-proxy,
+          ``verify``, ``collect`` and ``explain`` report a follower that is stopped,
+          has outdated objects or cannot update the rules as ``agent-gone``, with
+          its cause. Stale rules on such a node no longer blame kube-proxy. The nodes
+          in an archive of ``collect`` have format 6.
+        - Diagnosis - Real connections no longer lock a node out of an OpenSSH server.
+          If a Service or its endpoints have the port 22 or 3306, ``explain`` connects
+          three times, and ``verify`` never. If only the first connections or queries
+          work, the answer says that a rate limit may have reacted to the test.
+        - Diagnosis - ``explain`` spreads its connections and lookups over at least
+          four seconds, and prints the time of the connections. ``verify`` spreads
+          its DNS queries over 1.5 seconds. Sent at once, they missed outages that
+          come in bursts.
+        - Follow - A changed endpoint needs far less CPU time, and is in force sooner,
+          on a node with many UDP flows, such as those of DNS. Each update had parsed
+          all of them twice. In nftables mode, the table is no longer read again after
+          another program has changed other tables.
+        - Follow - The playbook ``follow`` installs the token of the service account's
+          newest Secret, and creates a Secret only if the account has none. So you
+          can install a new token before you revoke the old one. The playbook now
+          lists the token Secrets in ``kube-system``. If you have replaced a token
+          by deleting its Secret and running the playbook, replace it again. A cluster
+          that signs tokens with an RSA key gives the same token to a Secret with
+          the same name.
+        - Follow - ``apply`` and a rollback no longer take a followed node back to
+          older endpoints. ``nodenet-follow`` keeps writing while a guard is armed,
+          also from the first write of a handover.
+        - Follow - a ``nodenet-follow`` with outdated objects no longer overwrites
+          the newer rules of a run or of kube-proxy.
+        - Follow - a restarted ``nodenet-follow`` answers health checks at once, also
+          under a guard. In nftables mode, it listens only on the addresses of node
+          ports.
+        - Input - Controllers with different versions of Python compute the same checksum
+          for the same objects, so they no longer report changes in turn. With Python
+          3.13 or later, or on macOS, the first run with ``remember`` after the upgrade
+          reports one change of the last-applied configuration. No rule changes, and
+          saved plans stay valid.
+        - Modules - A limit that becomes null, such as ``allowed_external_ips`` or
+          ``loadBalancerSourceRanges``, fails the run even if it stops nothing today.
+          To lift the limit, remove the variable or field.
+        - Modules - An empty text is a value where Kubernetes stores one, such as
+          the name of a port or the value of a label. Objects of the API server in
+          ``kube_nat_services`` or ``kube_nat_endpoint_slices`` no longer stop a run.
+        - Modules - Stale flows are found faster on a node with many connections.
+        - Modules - The time to judge nulls in inline objects grows linearly with
+          the number of objects.
+        - 'Modules - ``diff: false`` on a task, block, role or play hides the diff
+          in a run with ``--diff``. The result of such a task has no ``diff``. A run
+          without ``--diff`` returns it as before.'
+        - Modules - ``kube_nat_chains`` fails before it writes if ``default/kubernetes``,
+          or all Services of ``kube-system``, have vanished from its input. An export
+          without ``-A`` removed the cluster's DNS without a warning. The check holds
+          for every source, in the roles, in ``plan`` and ``apply``, and in check
+          mode.
+        - Roles - a review that fails removes the files of the last one.
+        - Roles - a task no longer reports an old result of the role's first task,
+          as it did with ``--step``. With ``-vvv``, it shows the arguments of its
+          module again.
+        - Roles - after a refusal, no host writes, also with the strategy ``free``
+          or in a later play.
+        - Roles - the variables and the export of a host are evaluated once, so the
+          role and ``apply`` write the options that were judged. A lookup ran up to
+          twelve times for each host.
+      minor_changes:
+        - Change windows - An edit that lifts a restriction has a warning in the summary.
+          Examples are wider source ranges of a Service, more ``allowed_external_ips``
+          or ``nodeport_addresses``, and the removal of a blocked range that stopped
+          forwarded traffic. A change in ``traffic`` names the restriction in ``lifts``.
+        - Change windows - The summary warns if a fixed address for masquerading is
+          also used towards the node's other networks, whose hosts may have no route
+          to it. The warning names these networks and the Services with endpoints
+          there. A change in ``traffic`` has them in ``other_networks``.
+        - Change windows - a node that gets its first rules, and a Node that has left
+          the cluster, each have one entry in the summary. The last lines count the
+          entries, and the hosts that ``--limit`` has left out.
+        - Change windows - a refusal is printed once, below the summary. The failed
+          task of each host only refers to it.
+        - Change windows - beside a running kube-proxy whose rules are equal, the
+          summary says so, and no longer advises to stop it.
+        - Change windows - the headline of the page says whether there are losses.
+        - Change windows - the option that a refusal prints accepts only the lost
+          connections of that refusal. ``plan.json`` has these names in ``verdict.accept``,
+          and has the format 7. Bare names and patterns keep their meaning.
+        - Diagnosis (explain) - ``Lost``, ``Cause`` and ``Fix`` stand above the path
+          of the packet.
+        - Follow - after a reboot, and while ``nodenet-follow`` is stopped, the node
+          restores its rules from the objects that ``nodenet-follow`` has saved last.
+        - Follow - on a followed node, the modules, the roles and ``apply`` use the
+          objects of ``nodenet-follow``, and change only options. Their results have
+          ``followed``. A plan for such a node stays valid while pods move. Rollback
+          snapshots have the format 6, and last-applied configurations the format
+          7.
+        - General - The plugins no longer import from ``ansible._internal``, so a
+          change of that package cannot stop them from loading.
+        - Modules - The attribute ``async`` of each module says whether it supports
+          that keyword. Of the public modules, only ``connection_probe``, ``ipvs_cleanup``
+          and ``packet_trace`` do.
+        - 'Roles - ``nodenet_allow_empty: true`` also sets the option ``allow_empty``
+          of ``kube_nat_chains``, in roles and playbooks.'
+        - Roles - a warning names the protections of ``apply`` that are set, and that
+          a role lacks. ``nodenet_fail_on`` with ``changes`` gets one in the roles,
+          ``apply`` and ``remove``.
+        - Roles - in check mode, ``review.json`` is a plan. ``-e nodenet_plan=`` pins
+          a real run of the role, or ``apply``, to it. ``nodenet_plan`` in the inventory
+          still pins only ``apply``.
       release_summary: A run writes what was reviewed, whichever way it is started.
     fragments:
       - 0.7.0.yml
+      - async-attribute.yml
+      - audit-follower.yml
+      - connection-series.yml
+      - diff-false.yml
+      - follow-cost.yml
+      - follow-token.yml
+      - no-origin.yml
+      - null-rule.yml
+      - one-source-of-endpoints.yml
+      - plan-job-refuses-new-losses.yml
+      - plan-warnings.yml
+      - preview-keeps-live-services.yml
+      - references-by-request.yml
+      - reviewed-writes.yml
+      - rollback-after-failed-apply.yml
+      - same-checksum.yml
+      - summary-nodes.yml
+      - true-summary-lines.yml
+      - vanished-services.yml
     release_date: '2026-12-31'
