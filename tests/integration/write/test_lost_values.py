@@ -185,9 +185,10 @@ def blanks_at(path):
 def fault_of(role, before, inventory, variable):
     """Return what is wrong with the outcome of a case; empty if nothing is."""
     try:
-        changed = {module: options for module, options in role.options(inventory).items() if options != before[module]}
-    except AnsibleActionFail as error:
-        return "" if variable in error.message else f"the variable is not named: {error.message}"
+        changed = {module: options for module, options in role.options(inventory).items()
+                   if options != before.get(module)}
+    except (AnsibleActionFail, ValueError) as error:
+        return "" if variable in str(error) else f"the variable is not named: {error}"
     for module, options in changed.items():
         result = role.run(module, options, check=True)
         if result.get("failed"):
