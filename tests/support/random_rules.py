@@ -253,4 +253,5 @@ def traffic_for(pick: Random, version: int, rules: str) -> PacketChoices:
         one.is_loopback or one.is_link_local or one.is_reserved or one.is_unspecified or one.is_multicast)}
     ports = {*_PORTS, *map(int, _port(rules))}
     return PacketChoices(version, (*_LOCAL[version], _LOOPBACK[version]),
-                   (*sorted(hosts.difference(_LOCAL[version])), *_REMOTE[version]), _PODS[version], sorted(ports))
+                         (*sorted(hosts.difference(_LOCAL[version])), *_REMOTE[version]), _PODS[version],
+                         sorted(ports))
