@@ -11,6 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+#: Tests of an upgrade under traffic start with this release.
+PREVIOUS_RELEASE = "2c935d63"
 _TOP = Path(__file__).resolve().parents[2]
 
 

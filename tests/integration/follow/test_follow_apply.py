@@ -262,6 +262,17 @@ def test_a_flush_without_the_follower_is_healed_with_its_last_objects(make_site)
 
 
 @pytest.mark.slow
+def test_saved_objects_count_although_they_lack_an_optional_kind(make_site):
+    site = make_site(mode="nftables")
+    site.stop()
+    path = site.agent.folder / "follow/followed.json"
+    saved = json.loads(path.read_text())
+    del saved["items"]["ServiceCIDR"]
+    path.write_text(json.dumps(saved))
+    assert site.pods_after_reboot() == [11]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_plan_shows_only_options_and_outlasts_moving_pods(make_site, tmp_path, way):
     site = make_site()

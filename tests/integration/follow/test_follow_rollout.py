@@ -10,10 +10,8 @@ controller has only the objects from before the rolling update. ``pytest -s`` sh
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import subprocess
-import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -24,8 +22,9 @@ from typing import Any, NamedTuple
 
 import pytest
 from live.binaries import binary
+from support.ansible_cli import run_ansible
 from support.cluster_api import TOKEN, cluster_api
-from support.commits import export_collection
+from support.commits import PREVIOUS_RELEASE, cached_collections
 from support.node import node
 from support.playbooks import PlaybookRun, run_playbook
 from support.rollout import Connection, Observer, Rollout
@@ -34,7 +33,6 @@ from support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
-OLD_RELEASE = "2c935d63"
 NODES = ["node1", "node2"]
 UNIT = "nodenet-follow.service"
 #: Seconds by which a port may seem closed for longer than systemd has measured: the checks are samples.
@@ -90,14 +88,9 @@ class Site:
 
     def install_old_release(self, host: str) -> None:
         """Let the old release write the rules and install its follower."""
-        export_collection(OLD_RELEASE, self.folder / "old")
-        environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": f"{self.folder}/old:{sys.prefix}/collections",
-                       "PYTHONPATH": f"{SITE}:{os.environ.get('PYTHONPATH', '')}"}
         for name in ("apply", "follow"):
-            done = subprocess.run(
-                [sys.executable, "-m", "ansible", "playbook", "-i", "inventory.yml", f"metal.nodenet.{name}",
-                 f"--limit={host}"], cwd=self.folder, env=environment,
-                stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=180)
+            done = run_ansible("ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{name}", f"--limit={host}",
+                               folder=self.folder, collections=str(cached_collections(PREVIOUS_RELEASE)))
             PlaybookRun(done.returncode, done.stdout, done.stderr).ok()
 
     def apply(self, host: str, under_guard: Callable[[], None], probe_code: int = 0, **variables: Any) -> PlaybookRun:
@@ -162,8 +155,8 @@ def site(tmp_path: Path) -> Iterator[Site]:
     """node1 runs kube-proxy, and node2 the follower of the old release. Clients connect through both."""
     if not shutil.which("micromamba"):
         pytest.skip("micromamba is needed to install kube-proxy")
-    if subprocess.run(["git", "-C", SITE, "cat-file", "-e", OLD_RELEASE], capture_output=True, check=False).returncode:
-        pytest.skip(f"this clone lacks the commit {OLD_RELEASE}")
+    if subprocess.call(["git", "-C", SITE, "cat-file", "-e", PREVIOUS_RELEASE], stderr=subprocess.DEVNULL):
+        pytest.skip(f"this clone lacks the commit {PREVIOUS_RELEASE}")
     with ExitStack() as cleanup:
         site = Site(cleanup, tmp_path)
         shutil.copy(binary("kube-proxy"), tmp_path / "kube-proxy")

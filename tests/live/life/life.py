@@ -17,8 +17,7 @@ from live.life.events import PRECONDITIONS, Events, is_possible
 from live.life.steps import first_step, next_step
 from live.life.windows import Windows
 from live.life.world import BrokenPromise, World
-
-PREVIOUS_RELEASE = "2c935d63"
+from support.commits import PREVIOUS_RELEASE
 
 
 class Life:

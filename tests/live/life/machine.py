@@ -9,12 +9,13 @@ import json
 import re
 import shutil
 from contextlib import ExitStack
-from http.client import HTTPException, HTTPResponse
+from http.client import HTTPException
 
 from live.binaries import binary
 from live.life.traffic_model import NUMBERED_PODS
 from support.balancer import balancer
 from support.cluster_api import HOST, PORT
+from support.follower import ask
 from support.foreign import FOREIGN
 from support.systemd_machine import SITE, systemd_machine
 from support.waiting import wait_until
@@ -93,11 +94,8 @@ class LifeMachine:
         wait_until(lambda: len(synced.findall(self.get(HOST, 10248, "/metrics")[1])) == 2, "kube-proxy has written")
 
     def get(self, address, port, path="/healthz"):
-        """Return status and body of a response on the node. The status is 0 if the port is closed."""
+        """Return status and body of a response on the node. The status is 0 without a complete response."""
         try:
-            with self.network.connect(address, port) as connection, HTTPResponse(connection) as response:
-                connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-                response.begin()
-                return response.status, response.read().decode()
+            return ask(self.network, port, path, host=address)
         except (OSError, HTTPException):
             return 0, ""
