@@ -23,7 +23,7 @@ from .address_names import describe_by_names
 from .classes import Outcome, Shares, differs_for_others
 from .deciding_chains import chains_by_receiver
 from .destinations import Destinations, Place, is_translated
-from .difference import TrafficChange, by_port, compare_traffic
+from .difference import TrafficChange, compare_traffic
 from .effects import Effect, effects, result_of
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
@@ -32,6 +32,7 @@ from .losses import Failure, LossJudge, Part
 from .other_networks import OtherNetworks
 from .outcomes import Side, as_masquerading, node_port_addresses
 from .restrictions import LiftJudge
+from .service_names import ServiceNames
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
 
 _MAX_CHANGES = 100
@@ -221,37 +222,15 @@ def _join_parts(rows: dict[Row, list[TrafficChange]], destinations: Destinations
 
 def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
     """Yield the changes that somebody can notice, each with the service that it is about."""
-    rules, service_of = comparison.rules, comparison.service_of
-    has_services = any(service_of(rule) for side in (rules.after, rules.before) for model in side.models.values()
-                       for texts in model.expanded().values() for rule in texts)
-    for change in _by_frontend(comparison, has_services):
+    rules = comparison.rules
+    names = ServiceNames(rules, comparison.destinations, comparison.service_of, comparison.trace)
+    for change in names.by_frontend(comparison.changes):
         change = change._replace(before=_noticeable(change.before, rules), after=_noticeable(change.after, rules))
         if change.before == change.after or _stays_in_pod(change):
             continue
-        change = _narrowed_to_endpoints(change)
-        service = service_of(change.rule) or (_service_on_path(comparison, change) if has_services else "")
-        if service and not _goes_to_frontend(change, comparison):
-            # The rule of a node port has selected these connections by their port, but they pass the node.
-            change, service = change._replace(rule=""), ""
+        change, service = names.named(_narrowed_to_endpoints(change))
         if service or subtract(change.who.packets.destination, rules.addresses.virtual) or is_translated(change):
             yield change, service
-
-
-def _by_frontend(comparison: _Comparison, has_services: bool) -> Iterator[TrafficChange]:
-    """Yield the changes. One for several ports of the node or of a Service's address is divided among them."""
-    frontends = union([comparison.rules.before.local, comparison.destinations.of_services]) if has_services else ()
-    for change in comparison.changes:
-        is_whole = comparison.service_of(change.rule) or subtract(change.who.packets.destination, frontends)
-        yield from [change] if is_whole else by_port(change)
-
-
-def _goes_to_frontend(change: TrafficChange, comparison: _Comparison) -> bool:
-    addresses = subtract(change.who.packets.destination, comparison.rules.before.local)
-    if not subtract(addresses, comparison.destinations.of_services):
-        return True
-    # Other rules translate connections, too, such as those of floating IPs.
-    return is_translated(change) and any(any(_services_of_paths(comparison, rules, change))
-                                         for rules in (comparison.rules.after, comparison.rules.before))
 
 
 def _noticeable(shares: Shares, rules: RulesChange) -> Shares:
@@ -282,22 +261,6 @@ def _stays_in_pod(change: TrafficChange) -> bool:
     """Return whether a pod sends the packets to its own address. Such packets never reach the node."""
     packets = change.who.packets
     return not change.from_node and packets.source == packets.destination and only(packets.source) is not None
-
-
-def _service_on_path(comparison: _Comparison, change: TrafficChange) -> str:
-    """Return the service whose rules the connections match, if it is the same for all of them."""
-    for rules in (comparison.rules.after, comparison.rules.before):
-        found = _services_of_paths(comparison, rules, change)
-        if len(found) == 1 and found != {""}:
-            return found.pop()
-    return ""
-
-
-def _services_of_paths(comparison: _Comparison, rules: RuleSet, change: TrafficChange) -> set[str]:
-    """Return the first service whose rules match on each path of the connections; an empty name if there is none."""
-    service_of = comparison.service_of
-    return {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
-            for _verdict, branch in comparison.trace(rules, change.who.packets, change.from_node)}
 
 
 def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict[str, Any]:

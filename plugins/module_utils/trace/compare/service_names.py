@@ -1,0 +1,63 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the Service that changed connections go to."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from ..evaluate.path import End
+from ..evaluate.rule_set import RuleSet
+from ..model.packets import Packets
+from ..model.ranges import subtract, union
+from .destinations import Destinations, is_translated
+from .difference import TrafficChange, by_port
+from .traffic import RulesChange
+
+
+class ServiceNames:
+    """Names the changes of one address family. ``trace`` returns the ends of connections with their steps."""
+
+    def __init__(self, rules: RulesChange, destinations: Destinations, service_of: Callable[[str], str],
+                 trace: Callable[[RuleSet, Packets, bool], Sequence[End]]) -> None:
+        self._destinations, self._service_of, self._trace = destinations, service_of, trace
+        self._sides, self._local = (rules.after, rules.before), rules.before.local
+        self._has_services = any(service_of(rule) for side in self._sides for model in side.models.values()
+                                 for texts in model.expanded().values() for rule in texts)
+        self._frontends = union([self._local, destinations.of_services]) if self._has_services else ()
+
+    def by_frontend(self, changes: Iterable[TrafficChange]) -> Iterator[TrafficChange]:
+        """Yield the changes. One for several ports of the node or of a Service's address is divided among them."""
+        for change in changes:
+            is_whole = self._service_of(change.rule) or subtract(change.who.packets.destination, self._frontends)
+            yield from [change] if is_whole else by_port(change)
+
+    def named(self, change: TrafficChange) -> tuple[TrafficChange, str]:
+        """Return a change with its service, which can be empty."""
+        service = self._service_of(change.rule) or (self._service_on_path(change) if self._has_services else "")
+        if service and not self._goes_to_frontend(change):
+            # The rule of a node port has selected these connections by their port, but they pass the node.
+            return change._replace(rule=""), ""
+        return change, service
+
+    def _goes_to_frontend(self, change: TrafficChange) -> bool:
+        addresses = subtract(change.who.packets.destination, self._local)
+        if not subtract(addresses, self._destinations.of_services):
+            return True
+        # Other rules translate connections, too, such as those of floating IPs.
+        return is_translated(change) and any(any(self._services_of_paths(rules, change)) for rules in self._sides)
+
+    def _service_on_path(self, change: TrafficChange) -> str:
+        """Return the service whose rules the connections match, if it is the same for all of them."""
+        for rules in self._sides:
+            found = self._services_of_paths(rules, change)
+            if len(found) == 1 and found != {""}:
+                return found.pop()
+        return ""
+
+    def _services_of_paths(self, rules: RuleSet, change: TrafficChange) -> set[str]:
+        """Return the first service whose rules match on each path of the connections; an empty name without one."""
+        service_of = self._service_of
+        return {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
+                for _verdict, branch in self._trace(rules, change.who.packets, change.from_node)}
