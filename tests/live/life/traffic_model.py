@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from functools import cache
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
@@ -196,7 +197,7 @@ def on_any_node(attempt):
 def is_about(attempt, subjects):
     """Return whether one of the names is the Service of a connection, or has its client or its destination."""
     services = [name.partition("/")[2].removesuffix("-v2") for name in subjects if name.startswith(("default", "kube"))]
-    networks = [name for name in subjects if name[0].isdigit() or name.startswith("fd00")]
+    networks = [name for name in subjects if re.fullmatch(r"[\da-f.:]+(/\d+)?", name)]
     if attempt.service:
         return attempt.service in services
     if attempt.host in ALL_PODS and any(name.startswith("pods of the pool") for name in subjects):

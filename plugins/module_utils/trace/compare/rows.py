@@ -228,9 +228,9 @@ def _named(comparison: _Comparison) -> Iterator[tuple[TrafficChange, str]]:
         change = change._replace(before=_noticeable(change.before, rules), after=_noticeable(change.after, rules))
         if change.before == change.after or _stays_in_pod(change):
             continue
-        change, service = names.named(_narrowed_to_endpoints(change))
-        if service or subtract(change.who.packets.destination, rules.addresses.virtual) or is_translated(change):
-            yield change, service
+        for part, service in names.by_service(_narrowed_to_endpoints(change)):
+            if service or subtract(part.who.packets.destination, rules.addresses.virtual) or is_translated(part):
+                yield part, service
 
 
 def _noticeable(shares: Shares, rules: RulesChange) -> Shares:

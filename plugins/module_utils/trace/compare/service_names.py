@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ..evaluate.path import End
 from ..evaluate.rule_set import RuleSet
-from ..model.packets import Packets
-from ..model.ranges import subtract, union
+from ..model.packets import DESTINATION, Packets
+from ..model.ranges import Ranges, only, single, subtract, union
 from .destinations import Destinations, is_translated
 from .difference import TrafficChange, by_port
 from .traffic import RulesChange
@@ -33,8 +33,28 @@ class ServiceNames:
             is_whole = self._service_of(change.rule) or subtract(change.who.packets.destination, self._frontends)
             yield from [change] if is_whole else by_port(change)
 
-    def named(self, change: TrafficChange) -> tuple[TrafficChange, str]:
-        """Return a change with its service, which can be empty."""
+    def by_service(self, change: TrafficChange) -> list[tuple[TrafficChange, str]]:
+        """Divide a change among its services. Those with the same port and the same endpoints can change as one.
+
+        The name is empty for the connections that no service gets.
+        """
+        change, service = self._named(change)
+        if service or not self._may_have_several(change):
+            return [(change, service)]
+        addresses = change.who.packets.destination
+        parts = sorted({single(address) for rules in self._sides for address in rules.named_addresses(addresses)})
+        by_name: dict[str, list[Ranges]] = {}
+        for part in filter(None, [*parts, subtract(addresses, union(parts))]):
+            by_name.setdefault(self._named(_to(change, part))[1], []).append(part)
+        return [(_to(change, union(its_parts)), name) for name, its_parts in by_name.items()]
+
+    def _may_have_several(self, change: TrafficChange) -> bool:
+        packets = change.who.packets
+        if not self._has_services or only(packets.destination) is not None or only(packets.destination_port) is None:
+            return False
+        return is_translated(change) or not subtract(packets.destination, self._frontends)
+
+    def _named(self, change: TrafficChange) -> tuple[TrafficChange, str]:
         service = self._service_of(change.rule) or (self._service_on_path(change) if self._has_services else "")
         if service and not self._goes_to_frontend(change):
             # The rule of a node port has selected these connections by their port, but they pass the node.
@@ -61,3 +81,7 @@ class ServiceNames:
         service_of = self._service_of
         return {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
                 for _verdict, branch in self._trace(rules, change.who.packets, change.from_node)}
+
+
+def _to(change: TrafficChange, addresses: Ranges) -> TrafficChange:
+    return change._replace(who=change.who.restrict(DESTINATION, addresses))
