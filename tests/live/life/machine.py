@@ -81,6 +81,12 @@ class LifeMachine:
         return json.loads(self.system.exec("env", f"PYTHONPATH={SITE}", "python3",
                                            "/var/lib/nodenet/agent/nodenet.pyz", "status"))
 
+    def expired_run(self):
+        """Return the id of the last run with a guard, if that has expired."""
+        path = self._folder / f"{self.name}.disk/var/lib/nodenet/guard/last.json"
+        last = json.loads(path.read_text()) if path.exists() else {}
+        return last["run_id"] if last.get("reason", "").startswith("not confirmed until") else None
+
     def start_kube_proxy(self, mode, node_ports):
         self.system.exec("systemctl", "stop", "kube-proxy*")
         if not (self._folder / "kube-proxy").exists():

@@ -193,7 +193,11 @@ class Windows:
         guarded, short_guard = [], {}
         if fault in ("guard_expires", "controller_dies"):
             short_guard[victim] = {"nodenet_commit_confirm_timeout": _SHORT_GUARD, "nodenet_node_timeout": 240}
+        expired = {host: self._world.machines[host].expired_run() for host in short_guard}
         run = self._world.run(*command, by_host=short_guard, probe=probe)
+        # On a busy machine, the short guard can expire before the probe starts.
+        guarded += [host for host in short_guard
+                    if host not in guarded and self._world.machines[host].expired_run() not in (None, expired[host])]
         if fault.endswith("reboots") and victim in guarded:
             self._events.reboot(victim)
         return run, guarded
