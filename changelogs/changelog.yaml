@@ -1771,6 +1771,9 @@ releases:
         - Roles - ``nodenet_plan`` as an extra variable or a variable of the play
           was ignored, and now pins the role.
       bugfixes:
+        - A plan that changes all rules, such as a switch of the mode, now names each
+          of several Services that have the same port and the same endpoints. It showed
+          only their addresses, and their names did not accept their loss.
         - Change windows (preview) - a Service that has endpoints in the export, but
           none by the manifests of the base, can be lost. An example is a workload
           with ``replicas`` 0 that was scaled up by hand.
@@ -1949,6 +1952,7 @@ releases:
       - reviewed-writes.yml
       - rollback-after-failed-apply.yml
       - same-checksum.yml
+      - same-pods.yml
       - summary-nodes.yml
       - true-summary-lines.yml
       - vanished-services.yml
