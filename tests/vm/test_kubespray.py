@@ -130,7 +130,8 @@ def test_a_stopped_dns_cache_is_found(cluster):
 
 
 def test_the_playbook_verify_says_ok(cluster, tmp_path):
-    run = Fleet(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file),
+    # In the emulator, the two audits can exceed the default time limit.
+    run = Fleet(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file), nodenet_node_timeout=1500,
                 node_name="{{ inventory_hostname }}").playbook("verify").ok()
     assert "2 nodes: 2 ok" in run.text
     assert "[WARNING]" not in run.text
