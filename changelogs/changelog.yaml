@@ -1771,9 +1771,6 @@ releases:
         - Roles - ``nodenet_plan`` as an extra variable or a variable of the play
           was ignored, and now pins the role.
       bugfixes:
-        - A plan that changes all rules, such as a switch of the mode, now names each
-          of several Services that have the same port and the same endpoints. It showed
-          only their addresses, and their names did not accept their loss.
         - Change windows (preview) - a Service that has endpoints in the export, but
           none by the manifests of the base, can be lost. An example is a workload
           with ``replicas`` 0 that was scaled up by hand.
@@ -1808,6 +1805,10 @@ releases:
           and the verdict is unknown.
         - Change windows - a node port that closes only on link-local IPv6 addresses
           is no longer a loss.
+        - Change windows - a plan that changes all rules, such as a switch of the
+          mode, now names each of several Services that have the same port and the
+          same endpoints. It showed only their addresses, and their names did not
+          accept their loss.
         - Change windows - a switch of the mode and ``nodeport_addresses`` no longer
           list node ports that keep failing, and another action for blocked ranges
           is one entry. The effects of a new address stand below its Service.
@@ -1956,4 +1957,4 @@ releases:
       - summary-nodes.yml
       - true-summary-lines.yml
       - vanished-services.yml
-    release_date: '2026-12-31'
+    release_date: '2027-01-01'
