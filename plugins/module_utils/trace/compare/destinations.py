@@ -134,10 +134,10 @@ class Destinations:
             names = [name for name in self.other_names if name.kind]
         for name in reversed(names):
             if inside := intersect(rest, name.addresses):
-                yield change._replace(who=change.who.restrict(DESTINATION, inside))
+                yield change.restrict(DESTINATION, inside)
                 rest = subtract(rest, inside)
         if rest:
-            yield change._replace(who=change.who.restrict(DESTINATION, rest))
+            yield change.restrict(DESTINATION, rest)
 
 
 def _title(name: AddressName, text: str, is_most: bool) -> str:

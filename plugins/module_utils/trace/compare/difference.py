@@ -16,7 +16,7 @@ from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget, BudgetError
 from ..model.packets import DESTINATION_PORT, PROTOCOL, STATES, Packets
-from ..model.ranges import ANY, complement, intersect, intervals, single, subtract, union
+from ..model.ranges import ANY, Ranges, complement, intersect, intervals, single, subtract, union
 from ..model.values import network_ranges
 from .affected import AffectedDestinations, Destination
 from .classes import PacketClass, Shares, changed_classes
@@ -45,6 +45,10 @@ class TrafficChange(NamedTuple):
     who: PacketClass
     before: Shares
     after: Shares
+
+    def restrict(self, position: int, values: Ranges) -> TrafficChange:
+        """Return the same change for connections with other values of one field."""
+        return self._replace(who=self.who.restrict(position, values))
 
 
 class TrafficDifference(NamedTuple):
@@ -159,7 +163,7 @@ def _merge(changes: Iterable[TrafficChange]) -> Iterable[TrafficChange]:
                    frozenset(one.after.items()))
             if key in merged:
                 values = union([merged[key].who.packets[position], one.who.packets[position]])
-                one = one._replace(who=one.who.restrict(position, values))
+                one = one.restrict(position, values)
             merged[key] = one
         found = list(merged.values())
     return found

@@ -88,7 +88,7 @@ class FilterChange:
                            if (_masquerading(before), _masquerading(after)) == (old, new))
         clients = change.who.packets.source
         parts = (intersect(clients, everywhere), ""), (subtract(clients, everywhere), describe_interfaces(names))
-        return [(change._replace(who=change.who.restrict(SOURCE, sources)), text) for sources, text in parts if sources]
+        return [(change.restrict(SOURCE, sources), text) for sources, text in parts if sources]
 
 
 def _masquerading(shares: Shares) -> set[bool]:

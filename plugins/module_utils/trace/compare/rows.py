@@ -213,7 +213,7 @@ def _join_parts(rows: dict[Row, list[TrafficChange]], destinations: Destinations
     for whole, its_parts in parts.items():
         changes = [change for row in its_parts for change in rows[row]]
         addresses = union(change.who.packets.destination for change in changes)
-        together = changes[0]._replace(who=changes[0].who.restrict(DESTINATION, addresses))
+        together = changes[0].restrict(DESTINATION, addresses)
         if whole in rows or destinations.place(together, whole.service) == whole.place:
             rows.setdefault(whole, []).extend(changes)
             for row in its_parts:
@@ -254,7 +254,7 @@ def _narrowed_to_endpoints(change: TrafficChange) -> TrafficChange:
         old, new = ({outcome._replace(new_source=outcome.new_source_of_itself): share
                      for outcome, share in shares.items()} for shares in (change.before, change.after))
         change = change._replace(before=old, after=new)
-    return change._replace(who=change.who.restrict(SOURCE, senders))
+    return change.restrict(SOURCE, senders)
 
 
 def _stays_in_pod(change: TrafficChange) -> bool:

@@ -45,8 +45,8 @@ class ServiceNames:
         parts = sorted({single(address) for rules in self._sides for address in rules.named_addresses(addresses)})
         by_name: dict[str, list[Ranges]] = {}
         for part in filter(None, [*parts, subtract(addresses, union(parts))]):
-            by_name.setdefault(self._named(_to(change, part))[1], []).append(part)
-        return [(_to(change, union(its_parts)), name) for name, its_parts in by_name.items()]
+            by_name.setdefault(self._named(change.restrict(DESTINATION, part))[1], []).append(part)
+        return [(change.restrict(DESTINATION, union(its_parts)), name) for name, its_parts in by_name.items()]
 
     def _may_have_several(self, change: TrafficChange) -> bool:
         packets = change.who.packets
@@ -81,7 +81,3 @@ class ServiceNames:
         service_of = self._service_of
         return {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
                 for _verdict, branch in self._trace(rules, change.who.packets, change.from_node)}
-
-
-def _to(change: TrafficChange, addresses: Ranges) -> TrafficChange:
-    return change._replace(who=change.who.restrict(DESTINATION, addresses))
