@@ -91,7 +91,8 @@ def ask(one: Node, port: int, path: str, method: str = "GET", host: str = HOST) 
         with one.connect(host, port) as connection, HTTPResponse(connection) as response:
             connection.sendall(f"{method} {path} HTTP/1.0\r\n\r\n".encode())
             response.begin()
-            return response.status, response.fp.read().decode()
+            # A response to HEAD announces a body, and must have none. Any other body must be complete.
+            return response.status, (response.fp if method == "HEAD" else response).read().decode()
     except ConnectionRefusedError:
         return 0, ""
 
