@@ -179,18 +179,20 @@ def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(hos
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 @pytest.mark.parametrize(("before", "after"), [([5], []), ([5], [6]), ([], [5])], ids=["loss", "move", "first pod"])
 def test_services_with_the_same_pods_keep_their_names_in_a_change_of_all_rules(host, old, new, before, after):
-    addresses = {"web": ["10.96.0.20", "fd00:96::20"], "shop": ["10.96.0.21", "fd00:96::21"]}
+    addresses = {name: [f"{prefix}{number}" for prefix in ("10.96.0.", "fd00:96::", "203.0.113.", "2001:db8::")]
+                 for name, number in (("web", 20), ("shop", 21))}
 
     def task(mode, pods):
         return {**PROXY, "mode": mode, "families": ["ipv4", "ipv6"], "services": [
-            service(name, clusterIP=both[0], clusterIPs=both, ipFamilies=["IPv4", "IPv6"])
-            for name, both in addresses.items()], "endpoint_slices": [
+            service(name, clusterIP=ips[0], clusterIPs=ips[:2], lb=ips[2:], ipFamilies=["IPv4", "IPv6"])
+            for name, ips in addresses.items()], "endpoint_slices": [
             {**endpoint_slice(*(f"{prefix}{pod}" for pod in pods), name=f"{name}-{kind.lower()}", service_name=name),
              "addressType": kind}
             for name in addresses for kind, prefix in (("IPv4", "10.244.1."), ("IPv6", "fd00:244::"))]}
 
     run(host, **task(old, before))
     changes = run(host, check=True, **task(new, after))["traffic"]["changes"]
-    assert {(change["service"], *change.get("addresses", ()), change["loss"]) for change in changes
+    assert {(change["service"], address, change["loss"]) for change in changes
+            for address in change.get("addresses", [None])
             if any(outcome["endpoint"] for outcome in (*change["before"], *change["after"]))} == {
-        (f"default/{name}:http", address, not after) for name, both in addresses.items() for address in both}
+        (f"default/{name}:http", address, not after) for name, ips in addresses.items() for address in ips}
