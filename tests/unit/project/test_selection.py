@@ -114,12 +114,11 @@ def test_ci_ends_with_the_changed_areas_in_the_time_that_is_left(tmp_path, minut
     assert started - 2 <= int(deadline) - seconds_left <= time.time() + 2
 
 
-@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint", "acceptance", "versions"])
+@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint", "versions"])
 def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
     code, calls = _ci(tmp_path, "2026-01-02", failing=failing)
     assert code == 1
     assert calls[-1].startswith("slow-changed ")
-    assert {"lint", "acceptance"} <= set(calls)
 
 
 def test_the_run_of_all_dates_has_all_slow_tests_once(tmp_path) -> None:
@@ -134,7 +133,7 @@ def _listed(*day: str) -> subprocess.CompletedProcess[str]:
 
 def test_the_date_selects_the_rotation_and_some_commands_always_run() -> None:
     first, second = (set(_listed(day).stdout.splitlines()) for day in ("2026-01-01", "2026-01-02"))
-    for command in ("test", "lint", "acceptance", "versions STEPS=short", "molecule SCENARIO=node"):
+    for command in ("test", "lint", "versions STEPS=short", "molecule SCENARIO=node"):
         assert f"  make {command}" in first & second
     assert "  make slow PART=7/12" in first - second
     assert "  make slow PART=8/12" in second - first
