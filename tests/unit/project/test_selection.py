@@ -109,8 +109,8 @@ def test_ci_ends_with_the_changed_areas_in_the_time_that_is_left(tmp_path, minut
     started = time.time()
     code, calls = _ci(tmp_path, "2026-01-01", elapsed=minute * 60)
     command, _equals, deadline = calls[-1].rpartition("=")
-    assert (code, command) == (0, "slow-changed PART=7/12 DEADLINE")
-    assert "slow PART=7/12" in calls
+    assert (code, command) == (0, "slow-changed PART=7/24 DEADLINE")
+    assert "slow PART=7/24" in calls
     assert started - 2 <= int(deadline) - seconds_left <= time.time() + 2
 
 
@@ -135,8 +135,8 @@ def test_the_date_selects_the_rotation_and_some_commands_always_run() -> None:
     first, second = (set(_listed(day).stdout.splitlines()) for day in ("2026-01-01", "2026-01-02"))
     for command in ("test", "lint", "versions STEPS=short", "molecule SCENARIO=node"):
         assert f"  make {command}" in first & second
-    assert "  make slow PART=7/12" in first - second
-    assert "  make slow PART=8/12" in second - first
+    assert "  make slow PART=7/24" in first - second
+    assert "  make slow PART=8/24" in second - first
     # Midnight can pass.
     before, default, after = time.gmtime(), _listed().stdout, time.gmtime()
     assert default in {_listed(time.strftime("%Y-%m-%d", moment)).stdout for moment in (before, after)}
