@@ -193,6 +193,6 @@ def test_services_with_the_same_pods_keep_their_names_in_a_change_of_all_rules(h
     run(host, **task(old, before))
     changes = run(host, check=True, **task(new, after))["traffic"]["changes"]
     assert {(change["service"], address, change["loss"]) for change in changes
-            for address in change.get("addresses", [None])
+            for address in change.get("addresses") or [None]
             if any(outcome["endpoint"] for outcome in (*change["before"], *change["after"]))} == {
         (f"default/{name}:http", address, not after) for name, ips in addresses.items() for address in ips}
