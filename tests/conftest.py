@@ -13,7 +13,7 @@ import pytest
 from fuzz.budget import LONG, SECONDS
 from hypothesis import HealthCheck, settings
 
-pytest_plugins = ["tools.selection"]
+pytest_plugins = ["tools.selection", "tools.cpu_times"]
 
 # Tests must not fail on a slow machine, or by chance. Only "make fuzz" uses random examples.
 settings.register_profile("nodenet", deadline=None, suppress_health_check=[HealthCheck.too_slow],
