@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from itertools import islice
 
 from ...messages import join_first, printable
 from ...netfilter.model import IPV4
@@ -51,7 +52,8 @@ def describe_addresses(host: Host, addresses: Ranges) -> str:
     if inside in (host.local, subtract(host.local, host.interface_addresses("lo") or ())):
         return THIS_NODE
     found = list(networks(host, inside))
-    others = list(networks(host, subtract(complement(inside), host.received)))
+    # The other networks are named only if they are fewer. For a single IPv6 address, there would be more than 100.
+    others = list(islice(networks(host, subtract(complement(inside), host.received)), len(found) + 1))
     if not others:
         return "any address"
     if len(others) < len(found):
