@@ -1958,3 +1958,12 @@ releases:
       - true-summary-lines.yml
       - vanished-services.yml
     release_date: '2027-01-01'
+  0.8.0:
+    changes:
+      minor_changes:
+        - Modules - check mode describes the changes of IPv6 endpoints with less CPU
+          time. The texts are the same.
+      release_summary: Reviews of dual-stack nodes need less CPU time.
+    fragments:
+      - 0.8.0.yml
+    release_date: '2027-01-01'
