@@ -74,7 +74,9 @@ def test_a_host_that_is_no_node_stands_first_in_the_plan(fleet: Fleet) -> None:
     lines = fleet.playbook("plan").ok().stdout.splitlines()
     first = next(at for at, line in enumerate(lines) if line.startswith("WARNING (db1): not a Node of the cluster."))
     assert lines[first - 1] == ""
-    assert (fleet.folder / ".nodenet/plan.md").read_text().splitlines()[4].startswith("> **Warning:** db1: not a Node")
+    _title, _counts, verdict, warning, *_edits = (fleet.folder / ".nodenet/plan.md").read_text().split("\n\n")
+    assert verdict == "**The plan has no losses.**"
+    assert warning.startswith("> **Warning:** db1: not a Node")
     page = (fleet.folder / ".nodenet/plan.html").read_text()
     assert page.index("db1</span>: not a Node of the cluster") < page.index("<main>")
 
