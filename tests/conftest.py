@@ -12,6 +12,7 @@ from collections.abc import Generator
 import pytest
 from fuzz.budget import LONG, SECONDS
 from hypothesis import HealthCheck, settings
+from support import preloading
 
 pytest_plugins = ["tools.selection", "tools.cpu_times"]
 
@@ -26,6 +27,13 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     if LONG:
         for item in items:
             item.add_marker(pytest.mark.timeout(SECONDS))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Let the plays of writing and reviewing share their imports."""
+    has_many_plays = item.nodeid.startswith(("tests/integration/write/", "tests/integration/change/", "tests/upgrade/"))
+    preloading.is_allowed = has_many_plays and not item.get_closest_marker("new_processes")
 
 
 def pytest_collection_finish() -> None:

@@ -4,7 +4,7 @@
 """Run ``ansible``, ``ansible-playbook`` and ``ansible-inventory`` quickly.
 
 Most plays of the tests take less time than it takes to import Ansible. So a server process imports Ansible once, and
-each run is a fork of the server. Python starts faster on the nodes because of ``site/sitecustomize.py``.
+each run is a fork of the server. If ``preloading.py`` allows it, the server has also imported the collection.
 """
 
 from __future__ import annotations
@@ -23,6 +23,8 @@ import warnings
 from collections.abc import Mapping
 from pathlib import Path
 
+from support import preloading
+
 
 def run_ansible(program: str, *arguments: str, folder: Path | None = None,
                 environment: Mapping[str, str] | None = None,
@@ -33,11 +35,11 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
     ``ANSIBLE_FORKS``, use an option instead. ``collections``: where Ansible finds another version of the collection.
     """
     with tempfile.TemporaryFile("w+") as stdout, tempfile.TemporaryFile("w+") as stderr:
-        site = f"{Path(__file__).parent}/site:{os.environ.get('PYTHONPATH', '')}"
+        is_preloaded = preloading.is_allowed and not collections
         request = {"argv": [program, *arguments], "folder": str(folder or Path.cwd()),
-                   "environment": {**os.environ, "PYTHONPATH": site, **(environment or {})},
+                   "environment": {**os.environ, **preloading.node_environment(is_preloaded), **(environment or {})},
                    "output": [f"/proc/{os.getpid()}/fd/{file.fileno()}" for file in (stdout, stderr)]}
-        server = _server(collections)
+        server = _server(collections, is_preloaded)
         assert server.stdin and server.stdout
         server.stdin.write(json.dumps(request) + "\n")
         server.stdin.flush()
@@ -53,16 +55,17 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
 
 
 @functools.cache
-def _server(collections: str) -> subprocess.Popen[str]:
+def _server(collections: str, is_preloaded: bool) -> subprocess.Popen[str]:
     """Start the server. It ends with this process, when its standard input is closed."""
     environment = dict(os.environ)
     if collections:
         environment["ANSIBLE_COLLECTIONS_PATH"] = f"{collections}:{sys.prefix}/collections"
-    return subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                            start_new_session=True, env=environment)
+    return subprocess.Popen([sys.executable, "-m", __name__, json.dumps(is_preloaded)], cwd=Path(__file__).parents[1],
+                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True,
+                            env=environment)
 
 
-def _serve() -> None:
+def _serve(is_preloaded: bool) -> None:
     """Run each request of standard input in a child process, and answer with its exit code."""
     import ansible.cli.adhoc
     import ansible.cli.inventory
@@ -75,6 +78,8 @@ def _serve() -> None:
 
     warnings.filterwarnings("ignore", "AnsibleCollectionFinder has already been configured")
     _preload()
+    if is_preloaded:
+        _preload_collection()
     for line in sys.stdin:
         child = os.fork()
         if child == 0:
@@ -87,23 +92,28 @@ def _preload() -> None:
     import ansible.executor.task_executor  # noqa: F401
     import netaddr  # noqa: F401
     from ansible.plugins import loader
-    from ansible.utils.collection_loader import _collection_finder
 
     for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader):
         list(plugins.all(class_only=True))
 
-    # Ansible imports the files of collections without Python's cache for compiled code.
     # runpy would ask Ansible's importer, which takes each path inside a collection for a directory.
-    site = importlib.util.spec_from_file_location("nodenet_site", Path(__file__).parent / "site/sitecustomize.py")
-    module = importlib.util.module_from_spec(site)
-    site.loader.exec_module(module)
-    compile_cached = module._compile_cached
-    # With its path in a comment, a file does not share its entry with its copy in an archive.
-    _collection_finder.compile = lambda source, filename, **_options: compile_cached(
-        filename, os.fsencode(source) + f"\n# {filename}".encode())
+    site = importlib.util.spec_from_file_location("nodenet_site", preloading.SITE / "compile_cache.py")
+    site.loader.exec_module(importlib.util.module_from_spec(site))
 
     # Runs are short, and the garbage collector would copy the memory of each fork.
     gc.disable()
+
+
+def _preload_collection() -> None:
+    """Import the collection's code for the controller, and build its archive for nodes."""
+    from ansible import constants
+    from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
+
+    preloading.import_packages("plugin_utils")
+    agent_archive.archive_sha256()
+    agent_archive.archive_as_text()
+    # Each run also finds the modules that earlier runs have packed.
+    Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").mkdir()
 
 
 def _run(argv: list[str], folder: str, environment: dict[str, str], output: list[str]) -> None:
@@ -118,7 +128,11 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
     os.environ.clear()
     os.environ.update(environment)
     # A run has its own temporary directory, as usual.
-    own = constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(dir=Path(constants.DEFAULT_LOCAL_TMP).parent)
+    of_server = Path(constants.DEFAULT_LOCAL_TMP)
+    own = constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(dir=of_server.parent)
+    # It begins with the files of _preload_collection.
+    for path in of_server.iterdir():
+        Path(own, path.name).symlink_to(path)
     # The default is 0.001 seconds, which takes a noticeable part of the processor time.
     constants.DEFAULT_INTERNAL_POLL_INTERVAL = 0.01
     programs = {"ansible": AdHocCLI, "ansible-inventory": InventoryCLI, "ansible-playbook": PlaybookCLI}
@@ -135,4 +149,4 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
 
 
 if __name__ == "__main__":
-    _serve()
+    _serve(json.loads(sys.argv[1]))

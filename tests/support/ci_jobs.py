@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import yaml
 
+from support import preloading
 from support.user_repository import write_files
 
 FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
@@ -93,8 +94,11 @@ class Job:
             link.symlink_to(target)
         (self.runner / "tmp").mkdir(exist_ok=True)
         self.summary.write_text("")
+        python = {"PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}"}
+        if preloading.is_allowed:
+            python = {**preloading.node_environment(True), "PYTHONPATH": f"{preloading.SITE}:{python['PYTHONPATH']}"}
         return {**{name: text for name, text in os.environ.items() if not name.startswith(_NOT_INHERITED)},
-                "PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}", "PIP_NO_INDEX": "1", "NO_COLOR": "1",
+                **python, "PIP_NO_INDEX": "1", "NO_COLOR": "1",
                 "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false", "ANSIBLE_HOME": str(self.runner / "ansible"),
                 "TMPDIR": str(self.runner / "tmp"), "GITHUB_STEP_SUMMARY": str(self.summary)}
 

@@ -12,6 +12,8 @@ import subprocess
 import pytest
 from support.fleet import TOP, Fleet
 
+pytestmark = pytest.mark.new_processes
+
 MODULES = sorted(path.stem for path in (TOP / "plugins/modules").glob("[a-z]*.py"))
 
 

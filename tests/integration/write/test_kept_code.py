@@ -24,6 +24,8 @@ from support.agent import read_only
 from support.fleet import TOP, Fleet, cluster
 from support.node import node
 
+pytestmark = pytest.mark.new_processes
+
 
 @pytest.fixture
 def host():

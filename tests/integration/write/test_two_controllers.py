@@ -12,6 +12,8 @@ import zlib
 import pytest
 from support.fleet import Fleet, cluster
 
+pytestmark = pytest.mark.new_processes
+
 #: Python 3.11 on Linux writes 3 into the tenth byte of a gzip file, 3.11 on macOS 19, and 3.13 writes 255.
 OTHER_PYTHON = """import gzip
 from ansible.cli.playbook import main

@@ -1,52 +1,32 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Cache the compiled code of Ansible modules. Python imports this file at startup if PYTHONPATH has its folder.
-
-Ansible sends a module and its libraries to a node as source code in a zip file. To compile them takes half of the time
-of a module. The cache is in ``__pycache__``, by the hash of the source.
-"""
+"""Makes Python start quickly on test nodes. Python imports this file at startup if PYTHONPATH has its folder."""
 
 from __future__ import annotations
 
-import builtins
-import contextlib
-import hashlib
-import marshal
+import _socket
 import os
 import sys
-import zipimport
-from types import CodeType
-
-_compile = zipimport._compile_source
 
 
-def _compile_cached(path: str, source: bytes) -> CodeType:
-    folder = os.path.join(os.path.dirname(__file__), "__pycache__")
-    file = os.path.join(folder, f"{hashlib.sha1(source).hexdigest()}.{sys.implementation.cache_tag}.pyc")
-    with contextlib.suppress(OSError), open(file, "rb") as cached:
-        # marshal.load is several times slower, because it reads each value separately.
-        code: CodeType = marshal.loads(cached.read())
-        return code
-    code = _compile(path, source)
-    # The folder may be read-only, and another process may write the same file.
-    with contextlib.suppress(OSError):
-        os.makedirs(folder, exist_ok=True)
-        with open(f"{file}.{os.getpid()}", "wb") as cached:
-            marshal.dump(code, cached)
-        os.replace(f"{file}.{os.getpid()}", file)
-    return code
+def run_on_server() -> None:
+    """Let ``support/node_python.py`` run the script of this process, and exit. Return if that server cannot."""
+    server = _socket.socket(_socket.AF_UNIX)
+    if server.connect_ex(os.environ.get("TEST_PYTHON_SERVER", "/nonexistent")) != 0:
+        return
+    streams = b"".join(number.to_bytes(4, sys.byteorder) for number in range(3))
+    server.sendmsg([os.fsencode(f"{word}\0") for word in sys.argv], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, streams)])
+    answer = server.recv(16)
+    if not answer:
+        # The fork was killed.
+        os.kill(os.getpid(), 9)
+    if answer != b"refused":
+        os._exit(int(answer))
 
 
-def _compile_packed(source, filename, *arguments, **options):
-    """Also cache the code that a node does not keep: that of audits, and of the node agent."""
-    if str(filename).startswith("/dev/null/nodenet/") and "optimize" in options:
-        return _compile_cached(filename, source + f"\n# {filename}".encode())
-    # Without dont_inherit, the code would get the __future__ import of this file.
-    if len(arguments) < 3:
-        options.setdefault("dont_inherit", True)
-    return _builtin_compile(source, filename, *arguments, **options)
+# Ansible gives Python a module on standard input, or as a file.
+if sys.argv == [""] or os.path.basename(sys.argv[0]).startswith("AnsiballZ_"):
+    run_on_server()
 
-
-zipimport._compile_source = _compile_cached
-_builtin_compile, builtins.compile = builtins.compile, _compile_packed
+import compile_cache  # noqa: E402, F401
