@@ -352,3 +352,23 @@
   file: plugins/module_utils/netfilter/nftables/part_target.py
   old: "self._users(stale, with_owned=True).items()"
   new: "()"
+- what: A pinned run writes on a node whose changes differ from the plan
+  tests: tests/integration/change/test_protections.py
+  file: plugins/plugin_utils/change/decision.py
+  old: "if problem := window.node_problem(modules.host, plan.results, modules):"
+  new: 'if problem := "":'
+- what: An exact name accepts other connections of its subject
+  tests: tests/unit/plugin_utils/test_accepted_names.py
+  file: plugins/plugin_utils/change/accepted_names.py
+  old: "if group.is_among(name.codes) and ("
+  new: "if ("
+- what: A null in place of an earlier value counts as no loss
+  tests: tests/integration/write/test_lost_values.py
+  file: plugins/module_utils/blanks.py
+  old: "    if len(blanks[0].path) == depth:\n        return earlier, list(blanks)"
+  new: "    if len(blanks[0].path) == depth:\n        return value, []"
+- what: A rollback after a refused run undoes the run before it
+  tests: tests/integration/change/test_failed_attempts.py
+  file: plugins/plugin_utils/change/runs.py
+  old: "attempts[str(host)] = attempt"
+  new: "pass"
