@@ -22,6 +22,11 @@ SECONDS = 300 + 2 * EXAMPLES
 counts: Counter[str] = Counter()
 
 
+def sample_size(usual: int, fuzzing: int) -> int:
+    """Return the number of seeds or rounds of a test that has the marker ``seeded``."""
+    return fuzzing if LONG else usual
+
+
 def fuzzed(share: float = 1) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """Decorate a test above ``given``. ``share`` multiplies the number of examples; slow tests use less than 1."""
 

@@ -151,18 +151,18 @@ def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_the_cluster_file_is_sent_once_to_each_of_fifty_nodes(tmp_path: Path) -> None:
-    names = [f"node{at:03d}" for at in range(1, 51)]
+def test_the_cluster_file_is_sent_once_to_each_of_more_nodes_than_forks(tmp_path: Path) -> None:
+    names = [f"node{at:03d}" for at in range(1, 23)]
     nodes = make_nodes(names)
     try:
         fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
         fleet.write("cluster.json", cluster(["10.244.1.5"], services=20, nodes=names))
         first = fleet.playbook("plan", "-vv").ok()
-        assert "50 nodes: 50 to change" in first.stdout
-        assert first.stdout.count("was sent") == 50
+        assert "22 nodes: 22 to change" in first.stdout
+        assert first.stdout.count("was sent") == 22
         assert first.stdout.count("nodenet: reducing") == 0
         second = fleet.playbook("plan", "-vv").ok()
-        assert (second.stdout.count("was sent"), second.stdout.count("is there")) == (0, 50)
+        assert (second.stdout.count("was sent"), second.stdout.count("is there")) == (0, 22)
     finally:
         for one in nodes.values():
             one.close()

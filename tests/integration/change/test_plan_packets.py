@@ -26,13 +26,14 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
+from fuzz.budget import sample_size
 from support.builders import endpoint, endpoint_slice, service
 from support.connections import LONG
 from support.plan_reader import Connection, Reader
 from support.wired_node import HOST, NODE, NODE2, OUTSIDE, POD_NETWORK, REMOTE, ROUTED, run_ip, wired_node
 
 ROUNDS_OF_A_SEED = 10
-SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", "40")) // ROUNDS_OF_A_SEED)
+SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(10, 40))) // ROUNDS_OF_A_SEED)
 PODS = [peer.addresses[0] for peer in (*ROUTED, REMOTE)]
 CLUSTER_IPS = {"web": "10.96.0.20", "shop": "10.96.0.21"}
 NODE_PORTS = {"web": 30020, "shop": 30021}
@@ -166,6 +167,7 @@ def reader_for(network, states):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("seed", [seed if seed == 2 else pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS])
+@pytest.mark.seeded
 def test_a_plan_names_the_connections_that_change_and_no_other(seed):
     chance, kinds = random.Random(seed), ["iptables", "nftables"]
     mode, dataplane = kinds[seed % 2], kinds[seed // 2 % 2]

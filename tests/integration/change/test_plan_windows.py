@@ -28,6 +28,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import G
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import Risk, judge
+from fuzz.budget import sample_size
 from support import random_windows
 from support.builders import kubernetes_node
 from support.connections import LONG
@@ -37,7 +38,7 @@ from support.seen_effects import SeenEffects, expanded
 from support.window_network import NODES, PODS, STORAGE, WindowNetwork, version_of
 
 ROUNDS_OF_A_SEED = 5
-SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", "20")) // ROUNDS_OF_A_SEED)
+SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(5, 20))) // ROUNDS_OF_A_SEED)
 ATTEMPTS = list(random_windows.attempts())
 KINDS = ["iptables", "nftables"]
 _OF_REMOVAL = ("mode", "dataplane", "backend", "state_dir")
@@ -324,6 +325,7 @@ def lost(fleet, entry):
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("seed", "rounds"), [
     (1002, 2), *(pytest.param(seed, ROUNDS_OF_A_SEED, marks=pytest.mark.slow) for seed in SEEDS)])
+@pytest.mark.seeded
 def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed, rounds, tmp_path):
     chance, healthy = random.Random(seed), random_windows.Inventory()
     with ExitStack() as stack:

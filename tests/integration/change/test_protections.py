@@ -13,7 +13,6 @@ from contextlib import ExitStack
 import pytest
 from support.site import HOSTS, Site
 
-WAYS = ("role", "serial", "free", "apply")
 GATE = {"node_refuse": ["losses"]}
 
 
@@ -140,14 +139,23 @@ def a_rollback_after_a_refusal_changes_nothing(site):
     assert site.hosts_with("10.244.1.6") == list(HOSTS)
 
 
-PROTECTIONS = [
-    a_pinned_run_writes_only_the_plan, a_loss_on_the_last_host_stops_the_first,
-    the_printed_option_accepts_only_what_was_shown,
-    the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all,
-    a_plan_for_current_endpoints_lets_only_pods_move, a_pinned_run_keeps_the_gate_of_its_plan,
-    a_host_that_the_plan_lacks_stops_all, the_variables_are_evaluated_once, another_effect_is_refused_before_any_write,
-    a_variable_of_the_gate_is_checked, an_export_of_one_namespace_fails, a_review_that_fails_leaves_no_older_one,
-    a_rollback_after_a_refusal_changes_nothing]
+#: The ways of each protection. "serial" and "free" review in one play and write in another. They differ only in the
+#: order of the hosts. The tests of the guarantees have the fourth way of the first two protections.
+PROTECTIONS = {
+    a_pinned_run_writes_only_the_plan: ("serial", "free", "apply"),
+    a_loss_on_the_last_host_stops_the_first: ("role", "serial", "apply"),
+    a_host_that_the_plan_lacks_stops_all: ("role", "serial", "free", "apply"),
+    the_variables_are_evaluated_once: ("role", "serial", "free", "apply"),
+    another_effect_is_refused_before_any_write: ("role", "serial", "free", "apply"),
+    the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all: ("role", "serial", "apply"),
+    a_review_that_fails_leaves_no_older_one: ("role", "serial", "apply"),
+    a_rollback_after_a_refusal_changes_nothing: ("role", "serial", "apply"),
+    the_printed_option_accepts_only_what_was_shown: ("role", "apply"),
+    a_plan_for_current_endpoints_lets_only_pods_move: ("role", "apply"),
+    a_pinned_run_keeps_the_gate_of_its_plan: ("role", "apply"),
+    a_variable_of_the_gate_is_checked: ("role", "apply"),
+    an_export_of_one_namespace_fails: ("role", "apply"),
+}
 
 
 @pytest.fixture
@@ -167,8 +175,8 @@ def test_the_role_writes_only_its_plan(make_site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize("protection", PROTECTIONS)
+@pytest.mark.parametrize(("protection", "way"), [(protection, way) for protection, ways in PROTECTIONS.items()
+                                                 for way in ways])
 def test_a_protection_holds_in_each_way(make_site, protection, way):
     protection(make_site(way))
 

@@ -14,6 +14,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
+from fuzz.budget import sample_size
 from support.change_window import FLOATING, POOL, Window
 from support.fleet import Fleet
 from support.playbooks import PlaybookRun, run_playbook
@@ -198,6 +199,7 @@ def set_inventory(fleet, inventory):
 
 
 @pytest.mark.parametrize(("seed", "kind"), [(1, "iptables"), (2, "nftables")])
+@pytest.mark.seeded
 def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind):
     chance = random.Random(seed)
     with ExitStack() as stack:
@@ -207,7 +209,7 @@ def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind)
                       calico_nat_dataplane=kind)
         set_inventory(fleet, Inventory())
         site(fleet).ok()
-        for _window in range(2):
+        for _window in range(sample_size(1, 2)):
             inventory = Inventory()
             edits = [inventory.edit(chance) for _edit in range(6)]
             set_inventory(fleet, inventory)

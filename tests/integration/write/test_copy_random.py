@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
+from fuzz.budget import sample_size
 from support import calico
 from support.agent import Agent
 from support.builders import endpoint_slice, service
@@ -29,7 +30,7 @@ from support.ledger import NAME, Neighbour
 from support.node import node
 
 ROUNDS_OF_A_SEED = 10
-SEEDS = range(int(os.environ.get("NODENET_COPY_ROUNDS", "40")) // ROUNDS_OF_A_SEED)
+SEEDS = range(int(os.environ.get("NODENET_COPY_ROUNDS", sample_size(10, 40))) // ROUNDS_OF_A_SEED)
 SERVICES = {name: f"10.96.0.{number}" for number, name in enumerate("abcde", 1)}
 #: In each group, the networks overlap or touch each other, so only one list of it is used at a time.
 NETWORKS = [[[], ["10.244.0.0/15"], ["10.244.0.0/16", "10.245.0.0/16"], ["10.244.0.0/16"], ["10.245.0.0/17"]],
@@ -134,5 +135,6 @@ def test_each_module_writes_the_same_rules_through_a_copy(tmp_path):
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.seeded
 def test_the_same_rules_through_copies_and_an_exact_ledger(seed, tmp_path):
     compare_rounds(seed, ROUNDS_OF_A_SEED, tmp_path)

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
+from fuzz.budget import sample_size
 from support.agent import Agent
 from support.entries import OPTION, assert_has, end_guard, felix_writes, flush, mapping, pool, reboot, single
 
@@ -137,9 +138,10 @@ def test_a_short_sequence(nft_agent, module, dataplane, remember):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", range(1, 1 + sample_size(1, 2)))
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
+@pytest.mark.seeded
 def test_a_long_sequence(nft_agent, module, dataplane, remember, seed):
     Scenario(nft_agent, module, dataplane, remember, seed).run(steps=16)

@@ -15,6 +15,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import write_option_records
+from fuzz.budget import sample_size
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.node import node
@@ -173,7 +174,8 @@ def run_twice(site, remember):
 
 
 @pytest.mark.sampled(every=100)
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(sample_size(2, 5)))
+@pytest.mark.seeded
 def test_random_events(site, seed):
     chance, outcomes = random.Random(f"{seed} {site.mode}"), Counter[str]()
     run_twice(site, remember=False)

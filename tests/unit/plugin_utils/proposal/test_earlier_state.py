@@ -14,6 +14,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
+from fuzz.budget import sample_size
 from support.previews import previewed
 from support.proposals import compared, manifest, named
 from support.running_workloads import LABELS, endpoints, export, service, workload
@@ -222,8 +223,9 @@ def commits(seed):
 
 
 @pytest.mark.parametrize(("seed", "is_recorded"), [
-    (0, True), *(pytest.param(seed, seed % 2 == 0, marks=pytest.mark.slow)
-                 for seed in range(1, int(os.environ.get("NODENET_CHAINS", "8"))))])
+    (seed, seed % 2 == 0) for seed in range(int(os.environ.get("NODENET_CHAINS", sample_size(2, 8))))])
+@pytest.mark.slow
+@pytest.mark.seeded
 def test_an_export_from_before_30_commits_shows_the_losses_of_a_new_one(tmp_path, seed, is_recorded):
     (first, _edits), *later = commits(seed)
     # Another repository has these.
