@@ -131,6 +131,10 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
     of_server = Path(constants.DEFAULT_LOCAL_TMP)
     own = constants.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(dir=of_server.parent)
     # It begins with the files of _preload_collection.
+    for path in of_server.glob("ansiballz_cache/*"):
+        # Two tests can have their own modules with the same name.
+        if not path.name.startswith(("ansible.modules.", "ansible_collections.metal.nodenet.")):
+            path.unlink()
     for path in of_server.iterdir():
         Path(own, path.name).symlink_to(path)
     # The default is 0.001 seconds, which takes a noticeable part of the processor time.

@@ -7,7 +7,7 @@ A new Python spends two thirds of a module's time on imports. So the Python that
 connects to this server (``site/sitecustomize.py``). A fork takes its namespaces, environment, directory and standard
 streams, runs Ansible's unchanged script, and returns the exit code. If one of the two is killed, the other ends too.
 
-A Python with other privileges or limits runs its script itself. So does each one in a test with the marker
+A Python with another path, privileges or limits runs its script itself. So does each one in a test with the marker
 ``new_processes``, and in Molecule, the demo and the lab.
 """
 
@@ -112,9 +112,11 @@ def _answer(client: socket.socket) -> None:
 def _restrictions(process: Path) -> list[object]:
     """Return the properties of a process that a fork does not take from its client."""
     status = re.findall(r"^(?:Uid|Gid|Umask|Cap\w+|NoNewPrivs|Seccomp):.*", (process / "status").read_text(), re.M)
-    links = [os.readlink(process / name) for name in ("exe", "ns/pid", "ns/user", "ns/uts")]
+    links = [os.readlink(process / name) for name in ("ns/pid", "ns/user", "ns/uts")]
     root = (process / "root").stat()
-    return [status, links, root.st_dev, root.st_ino, (process / "limits").read_text()]
+    # The same program has other packages outside the virtual environment.
+    python = (process / "cmdline").read_bytes().partition(b"\0")[0]
+    return [python, status, links, root.st_dev, root.st_ino, (process / "limits").read_text()]
 
 
 def _take_surroundings(process: Path) -> None:
@@ -130,11 +132,16 @@ def _take_surroundings(process: Path) -> None:
 
 def _run_script(path: str) -> int:
     """Run a file, or standard input if the path is empty. Return the exit code."""
+    source = Path(path).read_bytes() if path else sys.stdin.buffer.read()
+    if b"metal.nodenet.plugins.modules.run_code" not in source:
+        # Other modules may need files that only their own zip file has.
+        for name in [name for name in sys.modules if name.startswith("ansible")]:
+            del sys.modules[name]
     try:
         if path:
             runpy.run_path(path, run_name="__main__")
         else:
-            exec(compile(sys.stdin.buffer.read(), "<stdin>", "exec", dont_inherit=True), {"__name__": "__main__"})
+            exec(compile(source, "<stdin>", "exec", dont_inherit=True), {"__name__": "__main__"})
     except SystemExit as stop:
         if not isinstance(stop.code, str):
             return stop.code or 0
