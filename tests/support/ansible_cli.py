@@ -4,7 +4,7 @@
 """Run ``ansible``, ``ansible-playbook`` and ``ansible-inventory`` quickly.
 
 Most plays of the tests take less time than it takes to import Ansible. So a server process imports Ansible once, and
-each run is a fork of the server. If ``preloading.py`` allows it, the server has also imported the collection.
+each run is a fork of the server. If ``preloading.py`` allows it, the server has also imported the code for nodes.
 """
 
 from __future__ import annotations
@@ -105,11 +105,14 @@ def _preload() -> None:
 
 
 def _preload_collection() -> None:
-    """Import the collection's code for the controller, and build its archive for nodes."""
+    """Import the code for nodes, which the controller also uses, and build its archive.
+
+    Each run must import ``plugin_utils`` itself: some files there keep the directory and the statistics of their run.
+    """
     from ansible import constants
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
-    preloading.import_packages("plugin_utils")
+    preloading.import_module_utils()
     agent_archive.archive_sha256()
     agent_archive.archive_as_text()
     # Each run also finds the modules that earlier runs have packed.

@@ -30,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.ansible_versions import patch_module_args
-from support.preloading import import_packages
+from support.preloading import import_module_utils
 
 _CLONE_NEWNET = 0x40000000
 _COUNTERS = re.compile(r"\[\d+:\d+\]")
@@ -44,7 +44,7 @@ Result = dict[str, Any]
 
 # Each module runs in a fork of this process, and would repeat this work: a fifth of its time.
 result_cache._code_version()
-import_packages("module_utils")
+import_module_utils()
 for _profile in ("legacy_c2m", "legacy_m2c"):
     with contextlib.suppress(ImportError):
         importlib.import_module(f"ansible.module_utils._internal._json._profiles._module_{_profile}")

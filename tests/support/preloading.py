@@ -19,13 +19,12 @@ SITE = Path(__file__).parent / "site"
 is_allowed = False
 
 
-def import_packages(*packages: str) -> None:
-    """Import all files of these packages in ``plugins``."""
-    prefix = "ansible_collections.metal.nodenet.plugins"
-    for package in packages:
-        folder = Path(importlib.import_module(f"{prefix}.{package}").__path__[0])
-        for path in sorted(folder.rglob("[a-z]*.py")):
-            importlib.import_module(".".join([prefix, package, *path.relative_to(folder).with_suffix("").parts]))
+def import_module_utils() -> None:
+    """Import all files of ``plugins/module_utils``."""
+    package = "ansible_collections.metal.nodenet.plugins.module_utils"
+    folder = Path(importlib.import_module(package).__path__[0])
+    for path in sorted(folder.rglob("[a-z]*.py")):
+        importlib.import_module(".".join([package, *path.relative_to(folder).with_suffix("").parts]))
 
 
 def node_environment(is_preloaded: bool) -> dict[str, str]:
