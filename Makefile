@@ -48,9 +48,9 @@ help:
 	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
 	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
-	@echo "                Run some: AREA=write, or PART=2/3"
+	@echo "                Run some: AREA=write,change"
 	@echo "make lint       Run all static checks: style, types, documentation, build"
-	@echo "make test-all   Run all that CI runs in rotation: not vm, fuzz and bench. Many hours, needs root and micromamba"
+	@echo "make test-all   Run all areas, platforms and versions: not vm, fuzz and bench. Many hours, needs root and micromamba"
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
@@ -87,12 +87,12 @@ test:
 
 slow:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/check.sh slow $(PART) $(AREA)
+	@$(TOP)/tests/tools/check.sh slow $(AREA)
 
-# The last step of .ci/run, which sets PART to the part that it has run, and DEADLINE in seconds since 1970
+# The last step of .ci/run
 slow-changed:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/check.sh changed $(PART) $(DEADLINE)
+	@$(TOP)/tests/tools/check.sh changed
 
 test-all:
 	@$(TOP)/.ci/run all
@@ -149,6 +149,7 @@ ifneq ($(EXAMPLES),0)
 	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(SEED:%=--hypothesis-seed=%) $(TOP)/tests/fuzz \
 		$(TOP)/tests/integration/follow/test_follow_random.py
 	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(SEED:%=--hypothesis-seed=%) -m hypothesis $(TOP)/tests/unit
+	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q -m seeded $(TOP)/tests
 endif
 
 bench:

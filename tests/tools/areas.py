@@ -5,6 +5,7 @@
 
     areas.py check AREA...   fails if an area is unknown
     areas.py changed         prints the areas that the present change touches. See ``base`` for its beginning
+    areas.py sanity          prints the files that "make lint" gives to Ansible's sanity tests
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/unit/plugin_utils/proposal/*  tests/conformance/felix/test_proposals.py
         tests/conformance/felix/test_previewed_manifests.py
         tests/upgrade/test_planned_input.py  tests/upgrade/test_snapshot_3.py  molecule/shared/*
-        docs/tutorial.md
+        tests/unit/plugin_utils/test_accepted_names.py  docs/tutorial.md
     """),
     (("follow",), """
         plugins/module_utils/agent/follow/*  plugins/*/follow_configuration.py  roles/follow/*  playbooks/follow.yml
@@ -119,16 +120,37 @@ def base(top: Path) -> str | None:
     return None
 
 
-def changed_areas(top: Path) -> list[str]:
-    """Return the areas of the files that differ from the base. Without a base, these are all."""
+def changed_files(top: Path) -> list[str] | None:
+    """Return the files that differ from the base, with new and deleted ones, or None without a base."""
     commit = base(top)
     paths = _git(top, "diff", "--name-only", "--no-renames", "-z", commit, "--") if commit else None
     if paths is None:
         print("The beginning of the change is unknown, so it touches all areas.", file=sys.stderr)
-        return list(AREAS)
+        return None
     print(f"The change is what differs from {commit}. NODENET_BASE selects another commit.", file=sys.stderr)
-    touched = {area for path in paths.split("\0") if path for area in areas_of(path)}
+    untracked = _git(top, "ls-files", "--others", "--exclude-standard", "-z") or ""
+    return [path for path in f"{paths}\0{untracked}".split("\0") if path]
+
+
+def changed_areas(top: Path) -> list[str]:
+    """Return the areas of the files that differ from the base. Without a base, these are all."""
+    paths = changed_files(top)
+    if paths is None:
+        return list(AREAS)
+    touched = {area for path in paths for area in areas_of(path)}
     return [area for area in AREAS if area in touched]
+
+
+def sanity_files(top: Path) -> list[str]:
+    """Return the plugins, the commands that they load late, the metadata, and the changed files that still exist."""
+    plugins = [path for path in top.glob("plugins/*/*.py") if not path.parent.name.endswith("_utils")]
+    paths = {*plugins, *top.glob("plugins/module_utils/commands/*.py"), *top.glob("meta/*")}
+    changed = changed_files(top)
+    if changed is None:
+        print('Only the plugins get the sanity tests. "make versions" runs them on all files.', file=sys.stderr)
+    else:
+        paths.update(top / path for path in changed)
+    return sorted(str(path.relative_to(top)) for path in paths if path.is_file() and not path.is_symlink())
 
 
 def main() -> None:
@@ -136,8 +158,12 @@ def main() -> None:
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("check").add_argument("AREA", nargs="+", choices=AREAS)
     commands.add_parser("changed")
-    if parser.parse_args().command == "changed":
+    commands.add_parser("sanity")
+    command = parser.parse_args().command
+    if command == "changed":
         print(*changed_areas(TOP))
+    elif command == "sanity":
+        print(*sanity_files(TOP), sep="\n")
 
 
 if __name__ == "__main__":

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Runs checks and tests in sections, and stops at the first section that fails.
 #
-#   check.sh lint                    all static checks
-#   check.sh demo                    the demo
-#   check.sh test [AREA...]          the fast static checks, and the tests that are not marked as slow
-#   check.sh slow PART [AREA...]     the playbook demo with the built collection, and a part of the slow tests, such as 2/3
-#   check.sh changed PART DEADLINE   the other slow tests of the areas that the change touches, until the deadline
+#   check.sh lint           all static checks
+#   check.sh demo           the demo
+#   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
+#   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
+#   check.sh changed        the slow tests of follow and diagnose, if the change touches these areas
 #
+# No slow test starts after $DEADLINE, in seconds since 1970.
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
 
@@ -54,8 +55,8 @@ slow_checks() {
     python tests/tools/complexity.py
     section 'ansible-lint: playbooks, roles and metadata'
     ansible-lint --nocolor
-    section 'ansible-test: all sanity tests'
-    tests/tools/sanity.sh
+    section 'ansible-test: sanity tests of the plugins and of the changed files'
+    tests/tools/sanity.sh changed
     section 'antsibull-docs: documentation of plugins and roles'
     antsibull-docs lint-collection-docs --plugin-docs --skip-rstcheck --validate-collection-refs=all \
         --disallow-unknown-collection-refs --check-extra-docs-refs .
@@ -89,15 +90,23 @@ as_user() {
 
 # ---- tests ----
 
-# select_areas [AREA...]: sets the options of pytest. Without an area, all tests run
+# select_areas [AREAS]: sets the options of pytest. Without an area, all tests run
 select_areas() {
-    [ $# = 0 ] || python tests/tools/areas.py check "$@"
-    areas=("${@/#/--area=}")
+    local names
+    IFS=', ' read -ra names <<<"$*"
+    [ "${#names[@]}" = 0 ] || python tests/tools/areas.py check "${names[@]}"
+    areas=("${names[@]/#/--area=}")
 }
 
 # Tests wait for the kernel now and then, so run more processes than there are cores.
 run_pytest() {
     pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 "${areas[@]}" "$@"
+}
+
+# The commit selects the order, so that a deadline does not always leave out the same files.
+run_slow_tests() {
+    [ -z "${DEADLINE:-}" ] || set -- "$@" "--deadline=$DEADLINE" "--order-seed=$(git rev-parse HEAD || echo none)"
+    run_pytest -m slow "$@" tests
 }
 
 case $what in
@@ -120,13 +129,13 @@ case $what in
         run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
         ;;
     slow)
-        select_areas "${@:3}"
+        select_areas "${@:2}"
         section 'the playbook demo, with the built and installed collection'
         install_collection
         ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
-        section "pytest: slow tests, part ${2:-1/1}"
-        run_pytest -m slow --part "${2:-1/1}" tests
+        section 'pytest: slow tests'
+        run_slow_tests
         ;;
     changed)
         touched=$(python tests/tools/areas.py changed)
@@ -134,11 +143,10 @@ case $what in
             echo 'The change touches no area.'
             exit 0
         fi
-        # shellcheck disable=SC2086  # several words
-        select_areas $touched
-        section "pytest: slow tests of $touched, without part $2, for $((${3:?} - $(date +%s))) seconds"
-        # Only this distribution keeps the order. 5 is the exit code of pytest if it has selected no test.
-        run_pytest --dist load --maxschedchunk 1 -m slow --after-part "$2" --deadline "$3" tests || [ $? = 5 ]
+        select_areas "$touched"
+        section "pytest: the remaining slow tests of $touched"
+        # 5 is the exit code of pytest if it has selected no test.
+        run_slow_tests --without-area=write --without-area=change || [ $? = 5 ]
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Runs all tests of "ansible-test sanity" on this checkout.
 #
+#   sanity.sh [OPTION...]   all files. The options are those of ansible-test
+#   sanity.sh changed       the plugins and the changed files. pylint leaves out the tests, which ruff checks
+#
 # ansible-test requires a git repository whose path ends in ansible_collections/metal/nodenet, so the script creates a
 # copy with the files that git tracks or would add. $VENV/ansible-test keeps the virtual environments of the tests.
 #
@@ -23,6 +26,8 @@ print(re.search(r"pip=.([\d.]+)", inspect.getsource(get_venv_packages))[1].repla
     printf 'import ensurepip\n\nensurepip.bootstrap()\n' >"$cache/get_pip_$version.py"
 }
 
+# Before HOME changes, because git may need the user's configuration.
+[ "${1:-}" != changed ] || selected=$(python "$top/tests/tools/areas.py" sanity)
 mkdir -p "$collection"
 cd "$top"
 git ls-files --cached --others --exclude-standard -z | while IFS= read -r -d '' file; do
@@ -39,4 +44,12 @@ provide_pip
 version=$(python -c 'import sys; print("%d.%d" % sys.version_info[:2])')
 # Without the command, ansible-test would skip its shellcheck test.
 command -v shellcheck >/dev/null || { echo 'shellcheck is not installed' >&2; exit 1; }
-ansible-test sanity --color no --requirements --python "$version" "$@"
+sanity=(ansible-test sanity --color no --requirements --python "$version")
+if [ "${1:-}" = changed ]; then
+    mapfile -t files <<<"$selected"
+    mapfile -t sources < <(grep -v '^tests/' <<<"$selected")
+    "${sanity[@]}" --skip-test pylint "${files[@]}"
+    "${sanity[@]}" --test pylint "${sources[@]}"
+else
+    "${sanity[@]}" "$@"
+fi

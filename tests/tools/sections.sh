@@ -14,7 +14,7 @@ minutes() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
 close_section() {
     [ -n "$section_title" ] || return 0
-    section_rows+=("$(printf '%-6s %6s  %s' "$section_result" "$(minutes $((SECONDS - section_start)))" "$section_title")")
+    section_rows+=("$(printf '%-8s %6s  %s' "$section_result" "$(minutes $((SECONDS - section_start)))" "$section_title")")
     section_title=
 }
 
@@ -30,5 +30,5 @@ end_sections() {
     [ "${#section_rows[@]}" -gt 0 ] || return 0
     printf '\n'
     printf '%s\n' "${section_rows[@]}"
-    printf '%-6s %6s\n' total "$(minutes "$SECONDS")"
+    printf '%-8s %6s\n' total "$(minutes "$SECONDS")"
 }

@@ -5,10 +5,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
-import re
 import time
-import zlib
 from collections import Counter
 from pathlib import Path
 
@@ -21,24 +20,28 @@ _LEFT_OUT = "left out"
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--area", action="append", choices=AREAS, default=[], help="run this area. Can be repeated")
-    parser.addoption("--part", metavar="N/COUNT", default="1/1",
-                     help="divide the tests into COUNT parts, and run part N. tests/upgrade is in every part")
-    parser.addoption("--after-part", metavar="N/COUNT",
-                     help="run the other parts: area by area, and in each beginning with the part after N")
+    parser.addoption("--without-area", action="append", choices=AREAS, default=[],
+                     help="leave out this area, with the tests that it shares with others. Can be repeated")
+    parser.addoption("--order-seed", metavar="TEXT",
+                     help="run tests/upgrade first, and the other files in an order that depends only on this text")
     parser.addoption("--deadline", metavar="SECONDS", type=float,
                      help="start no test after this time, in seconds since 1970, and list those that are left out")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import the tests of other areas."""
-    if not config.getoption("area") or not collection_path.match("test_*.py"):
+    has_selection = config.getoption("area") or config.getoption("without_area")
+    if not has_selection or not collection_path.match("test_*.py"):
         return None
     # False would overrule --ignore.
     return None if _selected_areas(config, os.path.relpath(collection_path, config.rootpath)) else True
 
 
 def _selected_areas(config: pytest.Config, path: str) -> list[str]:
-    return [area for area in areas_of(path) if area in (config.getoption("area") or AREAS)]
+    areas = areas_of(path)
+    if set(areas).intersection(config.getoption("without_area")):
+        return []
+    return [area for area in areas if area in (config.getoption("area") or AREAS)]
 
 
 def _file(nodeid: str) -> str:
@@ -49,14 +52,12 @@ def _file(nodeid: str) -> str:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     _check_guarantees(items)
     _mark_repetitions(items)
-    if config.getoption("after_part"):
-        selected = _after_part(config, items)
-    else:
-        part, count = _parse_part(config.getoption("part"))
-        selected = [item for item in items if _part_of(item, count) in (part, None)]
-    kept = set(selected)
-    config.hook.pytest_deselected(items=[item for item in items if item not in kept])
-    items[:] = selected
+    if seed := config.getoption("order_seed"):
+        items.sort(key=lambda item: _place(_file(item.nodeid), seed))
+
+
+def _place(path: str, seed: str) -> tuple[bool, bytes]:
+    return not path.startswith("tests/upgrade/"), hashlib.sha256(f"{seed} {path}".encode()).digest()
 
 
 def _check_guarantees(items: list[pytest.Item]) -> None:
@@ -78,32 +79,6 @@ def _mark_repetitions(items: list[pytest.Item]) -> None:
             if seen[test] % sampled.kwargs["every"]:
                 item.add_marker(pytest.mark.slow)
             seen[test] += 1
-
-
-def _parse_part(text: str) -> tuple[int, int]:
-    match = re.fullmatch(r"(\d+)/(\d+)", text)
-    if not match or not 1 <= int(match[1]) <= int(match[2]):
-        raise pytest.UsageError(f"a part must be N/COUNT with N from 1 to COUNT, not {text!r}")
-    return int(match[1]), int(match[2])
-
-
-def _part_of(item: pytest.Item, count: int) -> int | None:
-    """Return the part of a test, or None if it is in all. Its name decides, so that new tests do not move others."""
-    if item.nodeid.startswith("tests/upgrade/"):
-        return None
-    return zlib.crc32(item.nodeid.encode()) % count + 1
-
-
-def _after_part(config: pytest.Config, items: list[pytest.Item]) -> list[pytest.Item]:
-    """Return the tests that ``--part`` has left, sorted by area, and then by the distance of their part."""
-    finished, count = _parse_part(config.getoption("after_part"))
-    areas = {file: _first_area(config, file) for file in {_file(item.nodeid) for item in items}}
-    places = {}
-    for item in items:
-        part = _part_of(item, count)
-        if part is not None and part != finished:
-            places[item] = (AREAS.index(areas[_file(item.nodeid)]), (part - finished) % count)
-    return sorted(places, key=places.__getitem__)
 
 
 def _first_area(config: pytest.Config, path: str) -> str:

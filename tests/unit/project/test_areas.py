@@ -11,7 +11,7 @@ from fnmatch import filter as matching
 from pathlib import Path
 
 import pytest
-from tools.areas import AREAS, TABLE, TOP, areas_of, changed_areas, listed_areas
+from tools.areas import AREAS, TABLE, TOP, areas_of, changed_areas, listed_areas, sanity_files
 
 _WRITE, _FOLLOW, _DIAGNOSE = "tests/integration/write/a.py", "roles/follow/a.yml", "playbooks/verify.yml"
 
@@ -112,3 +112,13 @@ def test_a_moved_file_touches_both_areas(origin) -> None:
 def test_a_document_touches_no_area_and_an_unknown_file_all(origin, path, areas) -> None:
     _commit(origin, path)
     assert changed_areas(origin) == areas
+
+
+def test_the_sanity_tests_get_the_plugins_and_the_changed_files(origin) -> None:
+    always = ["meta/runtime.yml", "plugins/module_utils/commands/a.py", "plugins/modules/a.py"]
+    for path in (*always, "plugins/module_utils/old.py", "plugins/plugin_utils/changed.py"):
+        _commit(origin, path)
+    assert sanity_files(_clone(origin, "--depth=1")) == always
+    (origin / _WRITE).unlink()
+    (origin / "untracked.py").touch()
+    assert sanity_files(origin) == [*always, "plugins/plugin_utils/changed.py", "untracked.py"]

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Which tests pytest and CI run: areas, parts, the deadline, and the fast tests of the guarantees."""
+"""Which tests pytest and CI run: areas, the deadline, and the fast tests of the guarantees."""
 
 from __future__ import annotations
 
@@ -42,12 +42,16 @@ def test_an_area_has_its_own_tests_and_those_of_all_areas(tmp_path) -> None:
     assert files == {_WRITE, "tests/upgrade/test_c.py"}
 
 
+def test_an_area_that_has_run_is_left_out_with_its_shared_tests(tmp_path) -> None:
+    tests = _collected(tmp_path, "--area=write", "--area=diagnose", "--without-area=write")
+    assert {test.partition("::")[0] for test in tests} == {_DIAGNOSE}
+
+
 @pytest.mark.slow
-def test_the_other_parts_follow_in_rotation_with_the_writer_first(tmp_path) -> None:
-    parts = {part: _collected(tmp_path, f"--part={part}/3") for part in (1, 3)}
-    expected = [test for file in (_WRITE, _DIAGNOSE) for part in (3, 1) for test in parts[part] if file in test]
-    assert 0 < len(expected) < 24
-    assert _collected(tmp_path, "--after-part=2/3") == expected
+def test_a_seed_changes_only_the_order_and_the_upgrades_come_first(tmp_path) -> None:
+    orders = [tuple(_collected(tmp_path, f"--order-seed={seed}")) for seed in "aabcd"]
+    assert orders[0] == orders[1] and len(set(orders)) == 2
+    assert all(len(set(order)) == 36 and order[0].startswith("tests/upgrade/") for order in orders)
 
 
 @pytest.mark.parametrize("workers", [(), pytest.param(("-p", "xdist", "-n1"), marks=pytest.mark.slow)])
@@ -90,8 +94,8 @@ def test_each_guarantee_has_a_fast_test_that_contributors_can_find() -> None:
     assert {(int(number), path, name) for number, path, name in rows} == tests
 
 
-def _ci(top: Path, day: str, *, elapsed: int = 0, failing: str = "nothing") -> tuple[int, list[str]]:
-    """Run a copy of .ci/run with a make that only records its arguments. Return the exit code and the records."""
+def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
+    """Run a copy of .ci/run with a make that only records its arguments. Return the process and the records."""
     for path in (".ci/run", "tests/tools/sections.sh", "tests/tools/versions.sh", "tests/sanity/ignore-2.18.txt"):
         (top / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(TOP / path, top / path)
@@ -99,51 +103,41 @@ def _ci(top: Path, day: str, *, elapsed: int = 0, failing: str = "nothing") -> t
     (top / "molecule/fleet/molecule.yml").touch()
     (top / "make").write_text(f'#!/bin/sh\necho "$*" >>{top}/calls\n[ "$1" != {failing} ]\n')
     (top / "make").chmod(0o755)
-    environment = {**os.environ, "PATH": f"{top}:{os.environ['PATH']}", "SECONDS": str(elapsed)}
-    done = subprocess.run(["bash", top / ".ci/run", day], env=environment, capture_output=True, check=False)
-    return done.returncode, (top / "calls").read_text().splitlines()
+    environment = {**os.environ, "PATH": f"{top}:{os.environ['PATH']}", "SECONDS": str(minute * 60)}
+    done = subprocess.run(["bash", top / ".ci/run", *arguments], env=environment, capture_output=True, text=True,
+                          check=False)
+    return done, (top / "calls").read_text().splitlines()
 
 
-@pytest.mark.parametrize(("minute", "seconds_left"), [(30, 13 * 60), (42, 3 * 60), (60, 3 * 60)])
-def test_ci_ends_with_the_changed_areas_in_the_time_that_is_left(tmp_path, minute, seconds_left) -> None:
-    started = time.time()
-    code, calls = _ci(tmp_path, "2026-01-01", elapsed=minute * 60)
-    command, _equals, deadline = calls[-1].rpartition("=")
-    assert (code, command) == (0, "slow-changed PART=7/24 DEADLINE")
-    assert "slow PART=7/24" in calls
-    assert started - 2 <= int(deadline) - seconds_left <= time.time() + 2
+_EVERY_RUN = ["molecule SCENARIO=node", "acceptance", "live TESTS=tests/live/test_life.py", "slow AREA=write,change"]
 
 
-@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint", "versions"])
+@pytest.mark.parametrize(("minute", "started"), [(0, 5), (47, 5), (48, 4), (51, 4), (52, 0)])
+def test_ci_starts_its_commands_until_their_limits_and_lists_the_others(tmp_path, minute, started) -> None:
+    commands, beginning = [*_EVERY_RUN, "slow-changed"], time.time()
+    done, calls = _ci(tmp_path, minute=minute)
+    deadlines = dict(call.split(" DEADLINE=") for call in calls if call not in ("test", "setup", "lint"))
+    assert (done.returncode, calls[0], list(deadlines)) == (0, "test", commands[:started])
+    assert re.findall(r"^left out .* make (.*)", done.stdout, re.MULTILINE) == commands[started:]
+    for command, deadline in deadlines.items():
+        minutes_left = (52 if command in _EVERY_RUN else 48) - minute
+        assert beginning - 2 <= int(deadline) - 60 * minutes_left <= time.time() + 2
+
+
+@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint", "molecule"])
 def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
-    code, calls = _ci(tmp_path, "2026-01-02", failing=failing)
-    assert code == 1
+    done, calls = _ci(tmp_path, failing=failing)
+    assert done.returncode == 1
     assert calls[-1].startswith("slow-changed ")
 
 
-def test_the_run_of_all_dates_has_all_slow_tests_once(tmp_path) -> None:
-    code, calls = _ci(tmp_path, "all")
-    assert (code, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
-    assert "versions STEPS=sanity-2.18" in calls
+def test_the_run_of_everything_has_all_slow_tests_once_and_no_time_limit(tmp_path) -> None:
+    done, calls = _ci(tmp_path, "all", minute=600)
+    assert (done.returncode, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
+    assert {"versions STEPS=sanity-2.18", "versions STEPS=short", "molecule SCENARIO=fleet", "mutations"} <= set(calls)
 
 
-def _listed(*day: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([TOP / ".ci/run", "--list", *day], capture_output=True, text=True, check=False)
-
-
-def test_the_date_selects_the_rotation_and_some_commands_always_run() -> None:
-    first, second = (set(_listed(day).stdout.splitlines()) for day in ("2026-01-01", "2026-01-02"))
-    for command in ("test", "lint", "versions STEPS=short", "molecule SCENARIO=node"):
-        assert f"  make {command}" in first & second
-    assert "  make slow PART=7/24" in first - second
-    assert "  make slow PART=8/24" in second - first
-    # Midnight can pass.
-    before, default, after = time.gmtime(), _listed().stdout, time.gmtime()
-    assert default in {_listed(time.strftime("%Y-%m-%d", moment)).stdout for moment in (before, after)}
-
-
-@pytest.mark.parametrize("day", ["573", "2026-02-30"])
-def test_ci_refuses_what_is_no_date(day) -> None:
-    done = _listed(day)
+def test_ci_refuses_an_unknown_argument() -> None:
+    done = subprocess.run([TOP / ".ci/run", "--list", "2026-03-01"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
-    assert f"not {day}" in done.stderr
+    assert "not 2026-03-01" in done.stderr
