@@ -4,7 +4,7 @@
 """Run ``ansible``, ``ansible-playbook`` and ``ansible-inventory`` quickly.
 
 Most plays of the tests take less time than it takes to import Ansible. So a server process imports Ansible once, and
-each run is a fork of the server. If ``preloading.py`` allows it, the server has also imported the code for nodes.
+each run is a fork of the server. If ``preloading.py`` allows it, the server has also imported the collection.
 """
 
 from __future__ import annotations
@@ -105,18 +105,41 @@ def _preload() -> None:
 
 
 def _preload_collection() -> None:
-    """Import the code for nodes, which the controller also uses, and build its archive.
-
-    Each run must import ``plugin_utils`` itself: some files there keep the directory and the statistics of their run.
-    """
+    """Import the code of writing and reviewing, and build the archive for nodes."""
     from ansible import constants
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
-    preloading.import_module_utils()
+    for package in ("module_utils", "plugin_utils.common", "plugin_utils.change"):
+        preloading.import_package(package, without=("play_review", "role_review", "role_task"))
+    assert not [name for name in sys.modules if name.endswith(".play_review")], "it keeps the statistics of its run"
+    _parse_roles()
     agent_archive.archive_sha256()
     agent_archive.archive_as_text()
     # Each run also finds the modules that earlier runs have packed.
     Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").mkdir()
+
+
+def _parse_roles() -> None:
+    """Parse the YAML files of the roles and playbooks. A run gets each result once, because it may change it."""
+    import ansible_collections.metal.nodenet as collection
+    from ansible.parsing import dataloader
+    from ansible_collections.metal.nodenet.plugins.plugin_utils.common.templating import HAS_TRUST
+
+    if not HAS_TRUST:
+        return
+    from ansible.template import is_trusted_as_template
+
+    top, load = Path(collection.__path__[0]), dataloader.DataLoader.load
+    parsed = {str(path): dataloader.DataLoader().load_from_file(str(path), unsafe=True, trusted_as_template=True)
+              for pattern in ("roles/*/*/*.yml", "playbooks/*.yml", "playbooks/tasks/*.yml")
+              for path in top.glob(pattern)}
+
+    def load_parsed(self, data, file_name=None, *arguments, **options):
+        if file_name in parsed and is_trusted_as_template(data):
+            return parsed.pop(file_name)
+        return load(self, data, file_name, *arguments, **options)
+
+    dataloader.DataLoader.load = load_parsed
 
 
 def _run(argv: list[str], folder: str, environment: dict[str, str], output: list[str]) -> None:

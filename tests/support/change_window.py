@@ -6,7 +6,9 @@
 from __future__ import annotations
 
 import yaml
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
 
+from support.calico import changed
 from support.fleet import Fleet, cluster
 from support.node import node
 
@@ -30,7 +32,14 @@ class Window:
             "kube_nat_detect_local": {"cidrs": [POOL["cidr"]]}, "kube_nat_mode": kind, "calico_nat_dataplane": kind,
             "calico_nat_host_ips": False, "calico_nat_masq_pools": [POOL], "calico_nat_service_loop_block_cidrs": []}
         self.set(["node1"])
-        self.fleet.playbook("apply").ok()
+        for name, host in nodes.items():
+            common = {"families": ["ipv4"], "state_dir": str(self.fleet.state_dir(name)), "node_name": name}
+            mappings = [{"external": FLOATING, "internal": "10.244.1.10"}] if name == "node1" else []
+            assert changed(host, mode=kind, detect_local={"cidrs": [POOL["cidr"]]},
+                           cluster=str(folder / "cluster.json"), remote_src=True, **common)
+            for module, entries in ((calico_masq, {"pools": [POOL]}), (floating_ip, {"mappings": mappings}),
+                                    (service_loop_block, {"cidrs": []})):
+                changed(host, module=module, dataplane=kind, **entries, **common)
 
     def set(self, floating_hosts, **variables):
         self.fleet.set_variables(**{**self._common, **variables})

@@ -96,7 +96,7 @@ class Job:
         self.summary.write_text("")
         python = {"PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}"}
         if preloading.is_allowed:
-            python = {**preloading.node_environment(True), "PYTHONPATH": f"{preloading.SITE}:{python['PYTHONPATH']}"}
+            python = preloading.node_environment(True, python["PYTHONPATH"])
         return {**{name: text for name, text in os.environ.items() if not name.startswith(_NOT_INHERITED)},
                 **python, "PIP_NO_INDEX": "1", "NO_COLOR": "1",
                 "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false", "ANSIBLE_HOME": str(self.runner / "ansible"),

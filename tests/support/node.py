@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import gc
 import importlib
 import io
 import itertools
@@ -30,7 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.ansible_versions import patch_module_args
-from support.preloading import import_module_utils
+from support.preloading import import_package
 
 _CLONE_NEWNET = 0x40000000
 _COUNTERS = re.compile(r"\[\d+:\d+\]")
@@ -44,7 +45,7 @@ Result = dict[str, Any]
 
 # Each module runs in a fork of this process, and would repeat this work: a fifth of its time.
 result_cache._code_version()
-import_module_utils()
+import_package("module_utils")
 for _profile in ("legacy_c2m", "legacy_m2c"):
     with contextlib.suppress(ImportError):
         importlib.import_module(f"ansible.module_utils._internal._json._profiles._module_{_profile}")
@@ -197,6 +198,8 @@ class Node:
         child = os.fork()
         if child == 0:
             os.close(read_end)
+            # A collection of garbage would copy the memory of the parent.
+            gc.freeze()
             code = 70
             output = io.StringIO()
             try:

@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+from collections.abc import Container
 from pathlib import Path
 
 SITE = Path(__file__).parent / "site"
@@ -19,24 +20,21 @@ SITE = Path(__file__).parent / "site"
 is_allowed = False
 
 
-def import_module_utils() -> None:
-    """Import all files of ``plugins/module_utils``."""
-    package = "ansible_collections.metal.nodenet.plugins.module_utils"
+def import_package(name: str, without: Container[str] = ()) -> None:
+    """Import the files of a package in ``plugins``, such as ``plugin_utils.common``."""
+    package = f"ansible_collections.metal.nodenet.plugins.{name}"
     folder = Path(importlib.import_module(package).__path__[0])
     for path in sorted(folder.rglob("[a-z]*.py")):
-        importlib.import_module(".".join([package, *path.relative_to(folder).with_suffix("").parts]))
+        if path.stem not in without:
+            importlib.import_module(".".join([package, *path.relative_to(folder).with_suffix("").parts]))
 
 
-def node_environment(is_preloaded: bool) -> dict[str, str]:
-    """Return the variables with which Python starts quickly on a test node."""
-    environment = {"PYTHONPATH": _python_path()}
+def node_environment(is_preloaded: bool, packages: str = "") -> dict[str, str]:
+    """Return the variables with which Python starts quickly on a test node. ``packages`` replaces PYTHONPATH."""
+    environment = {"PYTHONPATH": f"{SITE}:{packages or os.environ.get('PYTHONPATH', '')}"}
     if is_preloaded:
         environment["TEST_PYTHON_SERVER"] = f"{_node_server()[0].name}/socket"
     return environment
-
-
-def _python_path() -> str:
-    return f"{SITE}:{os.environ.get('PYTHONPATH', '')}"
 
 
 @functools.cache
@@ -49,7 +47,7 @@ def _node_server() -> tuple[tempfile.TemporaryDirectory[str], subprocess.Popen[b
         server = subprocess.Popen(
             [sys.executable, SITE.parent / "node_python.py", str(listener.fileno()), str(len(archive))],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[listener.fileno()], start_new_session=True,
-            env={**os.environ, "PYTHONPATH": _python_path()})
+            env={**os.environ, **node_environment(is_preloaded=False)})
     server.stdin.write(archive)
     server.stdin.flush()
     return folder, server

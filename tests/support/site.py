@@ -10,11 +10,13 @@ import shlex
 import yaml
 
 from support.builders import endpoint_slice, service
+from support.calico import changed
 from support.fleet import Fleet
 from support.node import node
 
 HOSTS = ("node1", "node2")
 SERVICES = {"default/kubernetes": 1, "kube-system/dns": 10, "shop/web": 80, "shop/cart": 81}
+_DETECT_LOCAL = {"cidrs": ["10.244.0.0/16", "fd00:244::/56"]}
 
 
 class Site:
@@ -32,11 +34,12 @@ class Site:
         keywords = {"serial": {"serial": 1}, "free": {"strategy": "free"}}.get(way)
         self.fleet.write("site.yml", [{**play, **keywords, "tasks": [review]}, {**role, **keywords}] if keywords
                          else [role])
-        self.fleet.write("first.yml", [role])
         self.plan = "reports/plan.json" if way == "apply" else "reports/review.json"
         self.export()
         self.set()
-        self.fleet.run("first.yml").ok()
+        for name, host in self.fleet.nodes.items():
+            assert changed(host, cluster=str(folder / "cluster.json"), remote_src=True, node_name=name, remember=True,
+                           detect_local=_DETECT_LOCAL, state_dir=str(self.fleet.state_dir(name)))
 
     def export(self, pod=5, without=(), emptied=()):
         items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in HOSTS]
@@ -58,7 +61,7 @@ class Site:
     def set(self, of_hosts=None, **variables):
         self.fleet.set_variables(**{
             "node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}", "node_prerequisites": False,
-            "persistence_units": "never", "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16", "fd00:244::/56"]},
+            "persistence_units": "never", "kube_nat_detect_local": _DETECT_LOCAL,
             "nodenet_dir": "reports", "ansible_become": False, **variables})
         inventory = yaml.safe_load((self.folder / "inventory.yml").read_text())
         for host, values in (of_hosts or {}).items():

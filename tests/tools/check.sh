@@ -54,7 +54,8 @@ slow_checks() {
     section 'complexity.py: no new or grown function is above the complexity 15'
     python tests/tools/complexity.py
     section 'ansible-lint: playbooks, roles and metadata'
-    ansible-lint --nocolor
+    # It starts Ansible for each playbook, which would compile the collection each time.
+    PYTHONPATH=$top/tests/support/site ansible-lint --nocolor
     section 'ansible-test: sanity tests of the plugins and of the changed files'
     tests/tools/sanity.sh changed
     section 'antsibull-docs: documentation of plugins and roles'

@@ -47,7 +47,8 @@ def _cpu_seconds() -> float:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     path = item.config.getoption("cpu_times")
-    if not path:
+    deadline = item.config.getoption("deadline", None)
+    if not path or (deadline and time.time() >= deadline):
         return (yield)
     cpu_before, start = _cpu_seconds(), time.monotonic()
     result = yield

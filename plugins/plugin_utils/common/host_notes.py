@@ -19,7 +19,11 @@ class HostNotes:
     """A text for each of some hosts, in Ansible's temporary directory of this run."""
 
     def __init__(self, name: str) -> None:
-        self._folder = Path(C.DEFAULT_LOCAL_TMP, f"nodenet-{name}")
+        self._name = name
+
+    @property
+    def _folder(self) -> Path:
+        return Path(C.DEFAULT_LOCAL_TMP, f"nodenet-{self._name}")
 
     def add(self, host: str, text: str = "") -> None:
         """Store the text of a host."""

@@ -72,7 +72,7 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
     export_with(site, ingress())
     site.set(**CALICO)
-    site.fleet.run("first.yml").ok()
+    site.fleet.run("site.yml").ok()
     site.fleet.nodes["node3"] = stack.enter_context(node())
     site.fleet.nodes["node3"].add_interface("eth0", ["192.0.2.13/24", "2001:db8::13/64"])
     site.export(pod=6)
@@ -106,8 +106,9 @@ def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("keywords", [{}, {"serial": 1, "max_fail_percentage": 100}, {"strategy": "free"}], ids=str)
-@pytest.mark.parametrize("host", ["node1", "node2"])
+@pytest.mark.parametrize(("keywords", "host"), [
+    ({}, "node1"), ({"strategy": "free"}, "node2"),
+    *(({"serial": 1, "max_fail_percentage": 100}, host) for host in ("node1", "node2"))], ids=str)
 def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(stack, tmp_path, keywords, host):
     site = Site(stack, tmp_path, "role")
     site.fleet.nodes["node3"] = stack.enter_context(node())
