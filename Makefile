@@ -68,7 +68,7 @@ help:
 	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see CONTRIBUTING.md"
 	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
 	@echo "make mutations  Check that tests and scenarios detect faults built into the collection. 1 hour, needs root"
-	@echo "                Run some: SCENARIO=kube_nat, SCENARIO=tests for those of make test, or PART=2/12"
+	@echo "                Run some: SCENARIO=kube_nat, SCENARIO=tests for those of pytest, or PART=2/12"
 	@echo "make fuzz       Test LIVES=30 random lives of a fleet, and EXAMPLES=5000 random inputs for each property."
 	@echo "                Hours, needs root and micromamba. Run one life: SEED=7 LIVES=1 EXAMPLES=0"
 	@echo "make bench      Measure the performance. Needs root. Run some: BENCH=\"kernel fleet\""

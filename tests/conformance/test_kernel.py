@@ -113,22 +113,24 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
     assert result["diff"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=88)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
-    result = kube_node.four_ways(**module_arguments(case, version, tmp_path), backend=backend)
-    assert result["changed"]
+    """The audit shows that a second run changes nothing. Check mode is compared for one version of each cluster."""
+    run = kube_node.four_ways if version == case.versions[-1] else kube_node.module
+    result = run(**module_arguments(case, version, tmp_path), backend=backend)
+    assert result["changed"] and not result.get("failed")
     for family in FAMILIES:
         assert sorted_rules(kube_node.save(family)) == sorted_rules(case.dump(version, family).read_text())
-    removed = kube_node.four_ways(state="absent", backend=backend)
-    assert removed["changed"]
+    removed = run(state="absent", backend=backend)
+    assert removed["changed"] and not removed.get("failed")
     for family in FAMILIES:
         assert kube_lines(kube_node.save(family)) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True))
-@pytest.mark.sampled(every=24)
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)

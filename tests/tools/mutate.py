@@ -23,7 +23,7 @@ TOP = Path(__file__).resolve().parents[2]
 #: The commands of Molecule that can detect a fault.
 STEPS = ("converge", "idempotence", "verify", "side-effect")
 
-#: Stands for the scenario of the faults that "make test" must detect.
+#: Stands for the scenario of the faults that the tests of CI must detect.
 TESTS = "tests"
 
 Mutation = dict[str, str]
@@ -54,11 +54,15 @@ def failed_step(scenario: str, checkout: Path) -> str | None:
 
 
 def failed_test(files: list[str], checkout: Path) -> str | None:
-    """Run those tests in these files that "make test" runs, and return the first one that fails, or None."""
-    code = run(["pytest", "-q", "-x", "-m", "not slow", *files], checkout)
-    if code not in (0, 1):
-        sys.exit(f"{log(checkout).read_text()[-20_000:]}\npytest could not run {' '.join(files)}")
-    return re.findall(r"^(?:FAILED|ERROR) (\S+)", log(checkout).read_text(), re.MULTILINE)[0] if code else None
+    """Run the tests in these files, the fast ones first, and return the first one that fails, or None."""
+    for marker in ("not slow", "slow"):
+        code = run(["pytest", "-q", "-x", "-m", marker, *files], checkout)
+        if code == 1:
+            return re.findall(r"^(?:FAILED|ERROR) (\S+)", log(checkout).read_text(), re.MULTILINE)[0]
+        # 5: no test has the marker.
+        if code not in (0, 5):
+            sys.exit(f"{log(checkout).read_text()[-20_000:]}\npytest could not run {' '.join(files)}")
+    return None
 
 
 def try_mutation(mutation: Mutation, checkout: Path) -> bool:

@@ -76,7 +76,7 @@ def old(request, tmp_path):
         found.agent.kill_timer()
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     assert len(old.agent.status()["applied"]) == 5
     old.guard("rolled_back", "run-3")
@@ -109,14 +109,14 @@ def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
     assert [run["run_id"] for run in old.agent.guard("gathered")["runs"]] == names
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.slow
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
     old.reboot()
     old.agent.ok("restore")
     old.check_has(2)
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.slow
 def test_the_armed_run_is_confirmed_and_healed(old):
     old.guard("confirmed", "run-3")
     assert old.agent.ok("heal") == ""
@@ -126,6 +126,7 @@ def test_the_armed_run_is_confirmed_and_healed(old):
     old.check_has(3)
 
 
+@pytest.mark.slow
 @FIRST
 def test_an_interrupted_rollback_is_finished(old):
     old.guard("rolled_back", "run-3")

@@ -31,12 +31,12 @@ def fleet(one, tmp_path):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize(("mode", "option"), [
     ("iptables", {"masquerade_all": True}), ("iptables", {"masquerade_bit": 20}), ("iptables", {"layout": "1.26"}),
     ("iptables", {"detect_local": {"cidrs": ["10.244.0.0/16"]}}), ("iptables", {"localhost_nodeports": False}),
     ("iptables", {"nodeport_addresses": ["192.0.2.0/24"]}), ("nftables", {"masquerade_all": True})])
-@pytest.mark.sampled(every=7)
 def test_an_option_that_is_no_longer_set_has_its_default(one, tmp_path, mode, option, remember):
     task = {**SERVICES, "mode": mode, "state_dir": str(tmp_path / "state"), "remember": remember}
     (name,) = option

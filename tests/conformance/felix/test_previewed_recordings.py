@@ -78,8 +78,8 @@ def test_in_iptables(old, new, tmp_path):
     assert not recorded_lines(new) - predicted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), _pairs(list(nftables.RECORDINGS.values())))
-@pytest.mark.sampled(every=32)
 def test_in_nftables(old, new, tmp_path):
     """The modules write the second recording's rules, as ``test_nftables_recordings.py`` shows."""
     with iptables.recorded_node(old.config["interfaces"]) as host:

@@ -55,6 +55,7 @@ def has_rules(fleet):
     return ":KUBE-" in str(fleet.saves())
 
 
+@pytest.mark.slow
 def test_only_the_id_undoes_the_run_before_a_refusal(fleet):
     fleet.playbook("apply", **REFUSE).failed("default/web1")
     fleet.playbook("rollback", nodenet_rollback_run=assert_kept(fleet)).ok()

@@ -118,10 +118,10 @@ ACTIONS = {
 }
 
 
+@pytest.mark.slow
 @FAULTS
 @pytest.mark.parametrize("first", [1, 2], ids=["odd writes", "even writes"])
 @pytest.mark.parametrize("action", ["rollback", "apply", "failed probe", "no guard"])
-@pytest.mark.sampled(every=24)
 def test_the_result_is_what_the_node_has_and_a_flush_heals(tmp_path, monkeypatch, action, first, fault):
     monkeypatch.setattr(timer, "start", lambda *_arguments: None)
     for number in itertools.count(first, 2):

@@ -62,6 +62,7 @@ def site(tmp_path):
             agent.kill_timer()
 
 
+@pytest.mark.slow
 def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
     agent = nft_agent
     first = window(agent, "first", OLD)

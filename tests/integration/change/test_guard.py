@@ -22,6 +22,7 @@ from support.node import Node, node
 from support.waiting import wait_until
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     old = old_state(agent)
@@ -55,6 +56,7 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     assert not agent.guard("rolled_back")["changed"]
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     old = old_state(agent)
@@ -78,6 +80,7 @@ def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     assert "The node has its old state" in failed["msg"]
 
 
+@pytest.mark.slow
 def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
     old = old_state(agent)
     configurations = agent.files()
@@ -167,6 +170,7 @@ def test_a_node_rolls_back_if_one_of_the_waiting_processes_is_killed(nft_agent: 
     assert everything(nft_agent.node) == old
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_a_rollback_of_the_first_run_removes_everything(agent: Agent) -> None:
     foreign = load_foreign(agent.node)
@@ -206,6 +210,7 @@ def test_the_timer_of_an_earlier_guard_ignores_the_next_one_of_the_same_run(agen
     agent.wait_until_disarmed()
 
 
+@pytest.mark.slow
 def test_a_guard_refuses_all_other_runs(agent: Agent) -> None:
     old_state(agent)
     agent.armed("run-1", controller="alice@control")
@@ -264,6 +269,7 @@ def test_a_run_without_changes_keeps_the_previous_snapshot(agent: Agent) -> None
     assert everything(agent.node) == old
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_a_flush_while_armed_is_rolled_back_and_not_healed(agent: Agent) -> None:
     old = old_state(agent)

@@ -99,9 +99,9 @@ def assert_no_guard_files(agent: Agent) -> None:
         "guard/last.json", "guard/history.json", "guard/later.json"}
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 @pytest.mark.parametrize("tool", ["iptables", "ipset"])
-@pytest.mark.sampled(every=2)
 def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shims, tool: str) -> None:
     """Kill the run after a write, before it has seen the tool end."""
     old = prepare(agent)

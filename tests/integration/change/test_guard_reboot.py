@@ -25,6 +25,7 @@ def rebooted(agent: Agent) -> Iterator[Node]:
         yield fresh
 
 
+@pytest.mark.slow
 def test_a_reboot_while_armed_restores_the_old_state(agent: Agent) -> None:
     run(agent, **OLD, guard=None)
     run(agent, calico_masq, **MASQ, guard=None)

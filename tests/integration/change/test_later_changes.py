@@ -46,6 +46,7 @@ def agent(nft_agent):
     return nft_agent
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("remember", [True, False])
 def test_a_change_is_known_after_a_reboot_and_named_by_the_rollback(agent, remember):
     agent.options["remember"] = remember
@@ -73,6 +74,7 @@ def test_a_task_writes_and_counts_if_its_note_cannot_be_stored(agent):
     assert later(agent) == SERVICES
 
 
+@pytest.mark.slow
 def test_check_mode_healing_and_a_task_without_changes_do_not_count(agent):
     assert run(agent, **NEW, guard=None, check=True)["changed"]
     assert not run(agent, **OLD, guard=None)["changed"]

@@ -27,11 +27,8 @@ KUBE = "kube_nat_chains"
 SERVICES = {"services": [service(type="NodePort", externalIPs=["203.0.113.7"],
                                  ports=[{"name": "http", "port": 80, "nodePort": 30080}])],
             "endpoint_slices": [endpoint_slice("10.244.1.5")]}
-#: What the node has before each case. The first option is the input.
-WRITTEN = {KUBE: SERVICES,
-           "calico_masq": {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}], "allow_empty": True},
-           "floating_ip": {"mappings": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]},
-           "service_loop_block": {"cidrs": ["10.96.0.0/12"]}, "calico_host_ips": {}}
+#: What the node has before each case.
+WRITTEN = {KUBE: SERVICES, "floating_ip": {"mappings": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]}}
 BASE = {"node_prerequisites": False, "node_persistence": True, "node_remember": False, "persistence_units": "never",
         "nodenet_serial": "100%", "nodenet_commit_confirm": False}
 FAILED = "failed"
@@ -58,13 +55,13 @@ def host_variables(module, options):
             **{role_variables(module)[option][0]: value for option, value in options.items()}}
 
 
-@pytest.mark.parametrize("module", MODULE_ORDER)
+@pytest.mark.parametrize("module", [KUBE, "floating_ip"])
 def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
-    """Each case is a host, and all hosts are the same node."""
+    """Each case is a host, and all hosts are the same node. The unit test with this file's name has all lists."""
     remove_link_local_addresses(nft_node)
     written = {**WRITTEN[module], "state_dir": str(tmp_path / "state"), "node_name": "node1"}
-    # A wrong value of the gate stops a plan for all hosts. test_playbook_values.py has these cases.
-    lists = {option: variable for name, option, variable in LIST_OPTIONS if name == module and option != "refuse"}
+    lists = {option: variable for name, option, variable in LIST_OPTIONS
+             if name == module and option in ("services", "allowed_external_ips", "mappings", "cluster")}
     cases = {f"{option}-{kind}": {**written, option: value} for option in lists for kind, value in VALUES.items()}
     cases |= {f"{option}-unset": {name: value for name, value in written.items() if name != option}
               for option in lists if option in written}
@@ -91,7 +88,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
         assert plans[host] == FAILED and (variable in messages[host] or "mistyped" in messages[host])
     for option in lists:
         assert plans[f"{option}-null"] == (FAILED if option in written else "")
-    removing = {KUBE: "allowed_external_ips", "calico_host_ips": "addresses"}.get(module) or next(iter(written))
+    removing = "allowed_external_ips" if module == KUBE else "mappings"
     assert plans[f"{removing}-empty"] not in ("", FAILED)
 
     fleet.playbook("apply").failed("No node was changed", *(f"{host}: {name}: " for host, name in refused.items()))

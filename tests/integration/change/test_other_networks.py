@@ -51,6 +51,7 @@ def host():
         yield created
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("proxy", "dataplane"), [("nft", "iptables"), ("nftables", "nftables")])
 def test_the_named_network_and_service_stop_answering(tmp_path, proxy, dataplane):
     with ExitStack() as stack:
@@ -75,6 +76,7 @@ def test_the_named_network_and_service_stop_answering(tmp_path, proxy, dataplane
         assert [source_seen(*destination) for destination in named] == [FIXED] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", [FIXED, "198.18.0.1"])
 def test_one_network_with_pods_and_tunnels_gets_no_warning(host, tmp_path, address):
     host.add_interface("cali0123", [])
@@ -86,7 +88,7 @@ def test_one_network_with_pods_and_tunnels_gets_no_warning(host, tmp_path, addre
     assert not warnings(modules(host, tmp_path, nat_outgoing_address=address), tmp_path)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize(("old", "new", "expected"), [
     ({"interface_filter": "eth0"}, {"interface_filter": "eth0", "nat_outgoing_address": FIXED}, []),

@@ -129,6 +129,7 @@ def test_a_renamed_service_has_one_entry_with_its_effects(host, tmp_path):
         "node1", "node port 30080: removed; clients fail"]
 
 
+@pytest.mark.slow
 def test_a_renamed_service_without_endpoints_keeps_its_frontends_and_its_policy(host, tmp_path):
     def modules(its_name, *endpoints):
         balancer = service(its_name, lb=["2001:db8:b::1"], clusterIP="fd00:96::20", ports=WEB["spec"]["ports"])
@@ -199,6 +200,7 @@ def blocked(**options):
     return {"service_loop_block": {**USUAL, "cidrs": ["10.96.0.0/12", "198.51.100.0/25"], **options}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
 def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_path, endpoints):
     shown = summary_of(host, tmp_path, node_ports(*endpoints), node_ports(*endpoints, mode="nftables"))
@@ -239,6 +241,7 @@ def test_link_local_addresses_have_no_node_ports_to_lose(host, tmp_path):
         "~ kube_nat_chains: nodeport_addresses [::/0] → [2001:db8:1::/64] node1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_another_action_for_blocked_ranges_is_one_edit(host, tmp_path, dataplane):
     ForkedModules(host, {**proxy("10.244.1.5"), **blocked(action="drop")}).results(check=False)
@@ -251,6 +254,7 @@ def test_another_action_for_blocked_ranges_is_one_edit(host, tmp_path, dataplane
     assert not [line for line in shown if line.startswith("~ blocked")]
 
 
+@pytest.mark.slow
 def test_the_effects_of_a_new_address_stand_below_its_service(host, tmp_path):
     old = {**node_ports("10.244.2.5"), **blocked(action="reject")}
     new = {**node_ports("10.244.2.5", address="198.51.100.4"), **blocked(action="reject"),
@@ -300,6 +304,7 @@ def test_a_filter_and_another_edit_of_masquerading_have_their_own_effects(host, 
     assert of_source.endswith("the source changes from the node's address to 192.0.2.11")
 
 
+@pytest.mark.slow
 def test_two_edits_that_each_stop_a_connection_both_show_it(host, tmp_path):
     def modules(policy, *ranges):
         web = {**WEB, "spec": {**WEB["spec"], "externalTrafficPolicy": policy}}

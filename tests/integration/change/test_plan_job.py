@@ -12,7 +12,7 @@ import subprocess
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
 from support.builders import endpoint_slice, service
-from support.ci_jobs import FILES, Job, git
+from support.ci_jobs import Job, git
 from support.fleet import Fleet
 from support.node import node
 from support.user_repository import write_files
@@ -67,10 +67,11 @@ class Repository:
         return {(harm["subject"], harm["ruling"]) for harm in harms}
 
 
-@pytest.fixture(params=FILES)
+@pytest.fixture
 def repository(request, tmp_path):
+    """Both systems run the same commands, see tests/acceptance. They differ in the variable with the earlier commit."""
     with node() as host:
-        yield Repository(tmp_path / "repository", request.param, host)
+        yield Repository(tmp_path / "repository", getattr(request, "param", "github"), host)
 
 
 def test_a_trailer_lasts_until_the_window_and_accepts_no_other_loss(repository):
@@ -101,6 +102,7 @@ def test_a_squash_keeps_its_trailer(repository):
     repository.job(succeeds=True)
 
 
+@pytest.mark.parametrize("repository", ["gitlab"], indirect=True)
 def test_a_push_after_a_cancelled_job_is_judged_alone(repository):
     repository.commit("Close an address, and remove db", EXTERNAL[:1], has_db=False)
     repository.commit("Keep db", EXTERNAL[:1])

@@ -216,6 +216,7 @@ def test_the_api_gives_pods_managers_and_the_default_namespace(offline):
     assert "203.0.113.1:80 from other hosts: rejected → not translated" in report(offline)
 
 
+@pytest.mark.slow
 def test_a_placeholder_is_marked(offline):
     write_cluster(offline, objects(proxy_config(), {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
                                                     "metadata": {"name": "main"}, "spec": {"cidrs": ["10.96.0.0/12"]}}))

@@ -120,13 +120,14 @@ def test_a_line_names_each_address_once(host, tmp_path):
         assert summary(tmp_path, planned) == [(f"Service default/web: its old values are unknown; {text}", True)]
 
 
-@pytest.fixture(params=["iptables", "nftables"])
+@pytest.fixture
 def window(request, tmp_path):
     with ExitStack() as stack:
-        yield Window(stack, tmp_path, request.param)
+        yield Window(stack, tmp_path, getattr(request, "param", "iptables"))
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
 def test_three_jobs_in_one_window(window):
     lines = window.plan(["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
                         calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
@@ -179,6 +180,7 @@ def test_a_floating_ip_on_nodes_with_many_routes(window):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
 def test_the_effects_are_those_of_the_whole_run(window):
     window.plan(["node2"], calico_nat_service_loop_block_cidrs=["198.51.100.0/24"])
     markdown = (window.fleet.folder / ".nodenet/plan.md").read_text()

@@ -127,6 +127,7 @@ def impaired(plan, chance):
         {**plan.outlook, "traffic": {**traffic, "changes": traffic["changes"][:1], "complete": False}}]))
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("seed", "rounds"), SAMPLES)
 def test_the_gate_of_a_plan_fails_closed(nodes, seed, rounds):
@@ -261,6 +262,7 @@ def preview(tmp_path):
     return failure
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("seed", "rounds"), SAMPLES)
 def test_the_gate_of_a_preview_fails_closed(preview, seed, rounds):

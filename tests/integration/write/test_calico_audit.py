@@ -205,6 +205,7 @@ def test_f030_flushed_table_is_restored_and_sets_are_kept(felix_node: Node) -> N
     assert (after["ipv6"], after["sets"]) == (before["ipv6"], before["sets"])
 
 
+@pytest.mark.slow
 def test_absent_removes_our_rules_from_felixs_chains_only(felix_node: Node) -> None:
     mangle = felix_node.exec(felix_node.tool("ipv4", "-save"), "-t", "mangle")
     for module in ARGUMENTS:

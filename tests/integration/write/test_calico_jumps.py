@@ -74,8 +74,8 @@ def test_appended_jump_stays_between_foreign_jumps(kube_node: Node, module: Modu
     assert rules(kube_node, table, chain) == [above, first, JUMP[chain], below]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
-@pytest.mark.sampled(every=3)
 def test_inserted_jump_stands_at_the_head(kube_node: Node, module: ModuleType, table: str, chain: str) -> None:
     foreign = add_foreign_jump(kube_node, table, chain, "-A")
     four_ways(kube_node, module, **MODULES[module], backend=kube_node.backend)

@@ -68,6 +68,7 @@ def test_f092_disabled_pool_with_nat_is_masqueraded(kube_node: Node) -> None:
     assert len(outgoing(kube_node)) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_f093_each_family_has_one_rule_for_all_its_pools(kube_node: Node) -> None:
     run(kube_node, FOUR, SIX)

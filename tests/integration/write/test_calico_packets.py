@@ -38,6 +38,7 @@ def run(network: PodNetwork, module: ModuleType, **arguments: Any) -> None:
     assert not result.get("failed"), result["msg"]
 
 
+@pytest.mark.slow
 def test_traffic_is_masqueraded_to_addresses_outside_of_the_pools_only(network: PodNetwork) -> None:
     pod, other = network.pod_nodes[0], network.pods[1]
     for protocol in PROTOCOLS:

@@ -65,9 +65,9 @@ def test_modules_in_any_order_give_the_same_state(backend: str, modules: Sequenc
     assert "cali-" in states[0]["ipv4"]
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 @pytest.mark.parametrize("removed", MODULES, ids=lambda module: module_names([module]))
-@pytest.mark.sampled(every=12)
 def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: ModuleType) -> None:
     remove_link_local_addresses(kube_node)
     others = [module for module in MODULES if module is not removed]

@@ -128,6 +128,7 @@ def compare_rounds(seed, count, tmp_path):
         assert neighbour.changes >= count
 
 
+@pytest.mark.slow
 def test_each_module_writes_the_same_rules_through_a_copy(tmp_path):
     compare_rounds(1, len(INPUTS), tmp_path)
 

@@ -30,6 +30,7 @@ def check(*conditions):
     return {"ansible.builtin.assert": {"that": list(conditions)}}
 
 
+@pytest.mark.slow
 def test_diff_false_hides_the_diff_of_a_task_a_loop_and_a_block(fleet):
     run = play(fleet, "--check", "--diff", tasks=[
         {**BLOCK, "diff": False, "register": "hidden"}, {**BLOCK, "diff": "{{ false }}", "loop": [1]},
@@ -40,6 +41,7 @@ def test_diff_false_hides_the_diff_of_a_task_a_loop_and_a_block(fleet):
     assert RULE in shown
 
 
+@pytest.mark.slow
 def test_a_registered_result_has_its_diff_in_a_run_without_the_option(fleet):
     play(fleet, "--check", tasks=[{**BLOCK, "register": "plain"}, {**BLOCK, "diff": False, "register": "off"},
                                   check("plain.diff | length > 0", "off.diff == plain.diff")])

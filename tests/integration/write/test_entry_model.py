@@ -130,7 +130,7 @@ class Scenario:
         self.compare()
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("module", "dataplane", "remember"), [
     (service_loop_block, "iptables", True), (calico_masq, "nftables", False)], ids=["cidrs", "pools"])
 def test_a_short_sequence(nft_agent, module, dataplane, remember):
@@ -144,4 +144,4 @@ def test_a_short_sequence(nft_agent, module, dataplane, remember):
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
 @pytest.mark.seeded
 def test_a_long_sequence(nft_agent, module, dataplane, remember, seed):
-    Scenario(nft_agent, module, dataplane, remember, seed).run(steps=16)
+    Scenario(nft_agent, module, dataplane, remember, seed).run(steps=sample_size(8, 16))

@@ -116,7 +116,7 @@ def test_f080_a_run_without_changes_deletes_no_flows(dns_node: Node) -> None:
     assert flows(dns_node) == ["10.96.0.10:53 > 10.244.9.9"]
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_f080_flows_of_foreign_frontends_are_not_deleted(dns_node: Node) -> None:
     """These have another address with the same port, or another port of the same address."""
     foreign = [("198.51.100.77", 53), ("198.51.100.77", 30053), ("10.96.0.10", 5300), ("192.0.2.11", 30123)]

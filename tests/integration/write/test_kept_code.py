@@ -70,7 +70,7 @@ FAULTS = {"one bit": flip_a_byte, "empty": lambda path: path.write_bytes(b""),
           "writable": lambda path: path.chmod(0o666), "other owner": lambda path: os.chown(path, 65534, 65534)}
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_file_that_cannot_be_trusted_is_replaced(host, folder, fault):
     run(host, sends=True)

@@ -200,7 +200,7 @@ def fault_of(role, before, inventory, variable):
     return ""
 
 
-@pytest.mark.sampled(every=7)
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "variable"), [(name, variable) for name, inventory in INVENTORIES.items()
                                                 for variable in inventory if variable != OBJECTS])
 def test_each_value_at_each_depth_can_be_lost(applied, name, variable):
@@ -240,6 +240,7 @@ def later_day(inventory):
             "kube_nat_services": [{**early, "spec": spec, "status": WEB["status"]}]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_rebooted", [False, True])
 def test_a_limit_that_is_lost_without_an_effect_still_applies_on_a_later_day(role, is_rebooted):
     role.apply(later_day(FIRST_DAY))

@@ -142,6 +142,7 @@ def test_each_change_leaves_what_the_old_nft_would_write(nft_node: Node, layout:
     assert listings[NEWER] == listings[OF_IMAGE]
 
 
+@pytest.mark.slow
 @BOTH
 def test_the_sets_of_an_earlier_release_are_repaired(nft_node: Node, task: dict[str, Any]) -> None:
     write(nft_node, **task)

@@ -173,7 +173,7 @@ def run_twice(site, remember):
     return "configured" if is_configured else "shown"
 
 
-@pytest.mark.sampled(every=100)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(sample_size(2, 5)))
 @pytest.mark.seeded
 def test_random_events(site, seed):

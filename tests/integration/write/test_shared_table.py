@@ -31,6 +31,7 @@ SET = "ip calico cali40masq-ipam-pools"
 TO_OUTGOING = "jump nat-cali-nat-outgoing"
 
 
+@pytest.mark.slow
 def test_foreign_content_keeps_its_handles_and_counters(nft_node):
     nft(nft_node, FOREIGN)
     before = listing(nft_node).splitlines()

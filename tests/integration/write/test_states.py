@@ -57,6 +57,7 @@ def test_absent_on_an_empty_node_changes_nothing(kube_node: Node) -> None:
     assert ours("".join(kube_node.saves().values())) == []
 
 
+@pytest.mark.slow
 def test_the_diff_shows_only_changed_rules_and_names_their_service(kube_node: Node) -> None:
     many = [service(name=f"s{number}", clusterIP=f"10.96.1.{number}") for number in range(20)]
     slices = [endpoint_slice(f"10.244.1.{number}", name=f"s{number}", service_name=f"s{number}")

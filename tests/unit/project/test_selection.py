@@ -112,7 +112,7 @@ def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
 _EVERY_RUN = ["molecule SCENARIO=node", "acceptance", "live TESTS=tests/live/test_life.py", "slow AREA=write,change"]
 
 
-@pytest.mark.parametrize(("minute", "started"), [(0, 5), (47, 5), (48, 4), (51, 4), (52, 0)])
+@pytest.mark.parametrize(("minute", "started"), [(0, 5), (47, 5), (48, 4), (74, 4), (75, 0)])
 def test_ci_starts_its_commands_until_their_limits_and_lists_the_others(tmp_path, minute, started) -> None:
     commands, beginning = [*_EVERY_RUN, "slow-changed"], time.time()
     done, calls = _ci(tmp_path, minute=minute)
@@ -120,7 +120,7 @@ def test_ci_starts_its_commands_until_their_limits_and_lists_the_others(tmp_path
     assert (done.returncode, calls[0], list(deadlines)) == (0, "test", commands[:started])
     assert re.findall(r"^left out .* make (.*)", done.stdout, re.MULTILINE) == commands[started:]
     for command, deadline in deadlines.items():
-        minutes_left = (52 if command in _EVERY_RUN else 48) - minute
+        minutes_left = (75 if command in _EVERY_RUN else 48) - minute
         assert beginning - 2 <= int(deadline) - 60 * minutes_left <= time.time() + 2
 
 

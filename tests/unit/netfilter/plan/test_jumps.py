@@ -102,6 +102,7 @@ def test_f032_placed_jumps_do_not_move_again(case: Case) -> None:
     assert again.deleted == frozenset()
 
 
+@pytest.mark.slow
 @settings(max_examples=500)
 @given(cases())
 def test_f041_foreign_rules_keep_their_order(case: Case) -> None:

@@ -117,6 +117,7 @@ def _is_ours(rule: str, after: Table) -> bool:
     return name in JUMP_TARGETS or (our_name(name) and name not in after.chains)
 
 
+@pytest.mark.slow
 # --- the states between the steps of the plan ---
 
 @MANY
@@ -165,6 +166,7 @@ def interrupted_runs(draw: st.DrawFn) -> tuple[Case, FamilyPlan, Kernel]:
     return case, plan, node
 
 
+@pytest.mark.slow
 @MANY
 @given(interrupted_runs())
 def test_undo_restores_the_old_state_after_any_number_of_steps(run: tuple[Case, FamilyPlan, Kernel]) -> None:
