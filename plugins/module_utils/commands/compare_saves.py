@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ..diagnosis.all_rules import read_all_rules
 from ..felix.address_names import address_names
+from ..kube_proxy.all_rules import read_all_rules
 from ..kube_proxy.iptables.chain_names import port_name_in
 from ..kube_proxy.nftables.current import known_addresses
 from ..kube_proxy.nftables.names import TABLE, service_in

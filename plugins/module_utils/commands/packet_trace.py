@@ -9,9 +9,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..diagnosis.all_rules import missing_parts, read_all_rules
 from ..diagnosis.cause import UNCERTAIN, Cause
 from ..diagnosis.drops import drop_of
+from ..kube_proxy.all_rules import missing_parts, read_all_rules
 from ..kube_proxy.nftables.names import TABLE
 from ..messages import printable, short_repr
 from ..netfilter.errors import NetfilterError

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Any, TypeVar
 
 from ..finding import BROKEN, WARNING, Finding, merge_subjects
+from ..kube_proxy.all_rules import read_all_rules
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.module import options_for
 from ..kube_proxy.objects.cluster import Cluster
@@ -20,7 +21,6 @@ from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
 from ..trace.evaluate.rule_set import RuleSet
 from .all_checks import CHECKS
-from .all_rules import read_all_rules
 from .cause import NOT_DIAGNOSED, Cause, Status
 from .check import Check, Hop, failure_of
 from .clients import local_pods

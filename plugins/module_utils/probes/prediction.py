@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from threading import Lock
 
-from ..diagnosis.all_rules import read_all_rules
 from ..diagnosis.cause import Cause, Status
 from ..diagnosis.intent import RESTRICTED
 from ..diagnosis.judge import judge
 from ..diagnosis.networks.all_cnis import hidden_policies
 from ..diagnosis.policies.denial import NETWORK_POLICY
+from ..kube_proxy.all_rules import read_all_rules
 from ..netfilter.errors import NetfilterError
 from ..node_state.state import NodeState
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...finding import WARNING, Code, Finding
+from ...kube_proxy.all_rules import read_all_rules
 from ...kube_proxy.ipvs.names import IPVS_INTERFACE
 from ...kube_proxy.options import IPVS
 from ...netfilter.errors import NetfilterError
@@ -24,7 +25,6 @@ from ...trace.model.host import Addresses
 from ...trace.model.packets import Branch
 from ...trace.model.ranges import ANY, single
 from ...trace.model.routing import Routing
-from ..all_rules import read_all_rules
 from ..cause import Cause
 from ..clients import OUTSIDE, PODS, Client, find_clients
 from ..drops import BLOCKED, NO_ROUTE

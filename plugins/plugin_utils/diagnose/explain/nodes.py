@@ -13,11 +13,11 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ....module_utils.audit.comparison import Comparison
 from ....module_utils.commands.node_audit import STATE_REQUEST, AuditRequest
-from ....module_utils.diagnosis.all_rules import missing_parts
 from ....module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ....module_utils.diagnosis.diagnosis import node_findings, read_view
 from ....module_utils.diagnosis.view import NodeView
 from ....module_utils.finding import Finding
+from ....module_utils.kube_proxy.all_rules import missing_parts
 from ....module_utils.kube_proxy.arguments import ProxyParams
 from ....module_utils.kube_proxy.detect.cluster import configured_gates
 from ....module_utils.kube_proxy.detect.running import ask_proxy

@@ -10,7 +10,6 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from ....module_utils.diagnosis.all_rules import read_all_rules
 from ....module_utils.diagnosis.cause import UNCERTAIN, Cause, Status
 from ....module_utils.diagnosis.checks.address_conflicts import ADDRESS_CONFLICT
 from ....module_utils.diagnosis.checks.listeners import NOT_LISTENING
@@ -22,6 +21,7 @@ from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from ....module_utils.diagnosis.judge import judge
 from ....module_utils.diagnosis.pod_network.next_hops import silent_neighbour, wrong_mac
 from ....module_utils.diagnosis.view import NodeView
+from ....module_utils.kube_proxy.all_rules import read_all_rules
 from ....module_utils.messages import first_names
 from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.netfilter.kernel.routes import Link, Neighbour

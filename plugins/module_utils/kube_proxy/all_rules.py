@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
-from ..kube_proxy.nftables.names import TABLE
 from ..messages import one_line
 from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.ipvs import split_key
@@ -29,6 +28,7 @@ from ..trace.model.ranges import interface_names, union
 from ..trace.model.routing import Routing
 from ..trace.model.values import LOOPBACK
 from ..trace.parse.from_iptables import ipsets_in
+from .nftables.names import TABLE
 
 _IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
