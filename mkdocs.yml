@@ -42,6 +42,7 @@ nav:
       - Variables: variables.md
       - Change window: runbook.md
       - Plans and effects: plans.md
+      - Expectations: expectations.md
       - Test with Molecule: molecule.md
       - Run in CI: ci.md
       - Replace kube-proxy: follow.md

@@ -13,7 +13,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import prin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import OF_EXPECTATIONS, terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import count_expectations
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusal import (
     advice,
@@ -103,7 +104,8 @@ def _judge_losses(hosts: list[str]) -> Fleet:
         TAKEN_OVER.add(address)
     for warning in unused_warnings(fleet.verdict):
         Display().warning(printable(warning))
-    accepted = terminal_lines([entry for entry in fleet.entries if entry.is_accepted])
-    for text in (*(line for line, _is_red in accepted), *advice(fleet.verdict)):
+    lines = terminal_lines([entry for entry in fleet.entries if entry.is_accepted or entry.kind in OF_EXPECTATIONS])
+    last = [count_expectations(fleet.expectations), *advice(fleet.verdict)]
+    for text in (*(line for line, _is_red in lines), *filter(None, last)):
         show(printable(text))
     return fleet

@@ -40,7 +40,7 @@ class ActionModule(Step):
         if not has_failed:
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
-            plan = plan._replace(outlook=modules.outlook(plan.results, bool(modules.gate.refused)))
+            plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
             note_pins(self.host, settings, {name: modules.options(name) for name in plan.results}, *plan)
             plan = plan._replace(results=modules.with_causes(*plan))
         plan.record(results_dir, self.host, modules.gate)

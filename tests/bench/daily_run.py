@@ -31,6 +31,7 @@ from support.node import node
 _HOSTS = ("node1", "node2", "node3")
 #: The arguments of each run, and the run with which it is compared.
 _RUNS = {"ping": (["ping.yml"], "ping"), "site.yml --check --diff": (["site.yml", "--check", "--diff"], "ping"),
+         "with 20 expectations": (["site.yml", "--check", "--diff", "-e", "@expect.json"], "ping"),
          "site.yml": (["site.yml"], "ping"), "apply": (["metal.nodenet.apply"], "ping"),
          "four pings": (["pings.yml"], "four pings"), "four modules as tasks": (["tasks.yml"], "four pings"),
          "site.yml, one change": (["site.yml"], "ping")}
@@ -64,6 +65,7 @@ class Site:
         nodes = {host: cleanup.enter_context(node()) for host in _HOSTS}
         for number, host in enumerate(nodes.values(), 11):
             host.add_interface("eth0", [f"192.0.2.{number}/24"])
+            host.ip("route", "add", "default", "via", "192.0.2.1")
         fleet = Fleet(
             folder, nodes, node_cluster=str(folder / "cluster.json"), node_name="{{ inventory_hostname }}",
             node_calico_nat=True, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"],
@@ -73,6 +75,8 @@ class Site:
             persistence_units="never", prerequisites_install=False, prerequisites_br_netfilter=False,
             prerequisites_sysctl_file=f"{folder}/{{{{ node_name }}}}.conf", nodenet_commit_confirm_timeout=900)
         fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.5"], 100, _HOSTS))
+        targets = ["outside", "10.50.0.10:5432", *(f"default/web{number}" for number in range(0, 90, 5))]
+        fleet.write("expect.json", {"node_expect": [{"from": "pods", "to": target} for target in targets]})
         play = {"hosts": "nodes", "gather_facts": False}
         fleet.write("ping.yml", [{**play, "tasks": [{"ansible.builtin.ping": None}]}])
         fleet.write("site.yml", [{**play, "roles": ["metal.nodenet.node"]}])
@@ -95,6 +99,7 @@ class Site:
         before = _cpu()
         output = self._run([*arguments, "-e", f"pod={self._pod}"])
         assert re.findall(r" changed=(\d+)", output) == [str(changes)] * len(_HOSTS), output[-5000:]
+        assert " expectations: " not in output or "20 expectations: 20 met" in output, output[-5000:]
         return _cpu() - before
 
     def _run(self, arguments: list[str]) -> str:

@@ -9,6 +9,8 @@ for number in 1 2; do
   ip -n "node$number" link add eth0 up type veth peer name peer
   ip -n "node$number" link set peer up
   ip -n "node$number" addr add "192.0.2.1$number/24" dev eth0
+  ip -n "node$number" route add default via 192.0.2.1
+  ip netns exec "node$number" sysctl -qw net.ipv4.ip_forward=1
 done
 # The README begins in a checkout, and writes this file before its example.
 touch cluster.nodenet.yml
@@ -30,8 +32,8 @@ END
 kubectl() { cat ~/cluster.json; }
 cat >~/cluster.json <<'END'
 {"apiVersion": "v1", "kind": "List", "items": [
- {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node1"}},
- {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node2"}},
+ {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node1"}, "spec": {"podCIDR": "10.244.1.0/24"}},
+ {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node2"}, "spec": {"podCIDR": "10.244.2.0/24"}},
  {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"},
   "spec": {"clusterIP": "10.96.0.80", "ports": [{"name": "http", "port": 80}]}},
  {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",

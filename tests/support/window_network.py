@@ -74,7 +74,7 @@ def pods_on(nodes):
 
 
 class WindowNetwork:
-    def __init__(self, stack, nodes=NODES):
+    def __init__(self, stack, nodes=NODES, listens=True):
         self._nodes = nodes
         self.hosts = {name: stack.enter_context(node())
                       for name in ("router", "outside", "neighbour", "storage", *nodes, *pods_on(nodes))}
@@ -89,7 +89,8 @@ class WindowNetwork:
         self._wire_pods()
         self._servers = [stack.enter_context(self._inside(name, lambda port=port: socket.create_server(
             ("::", port), family=socket.AF_INET6, dualstack_ipv6=True, backlog=4000)))
-            for name in ("outside", "neighbour", "storage", *nodes, *pods_on(nodes)) for port in TARGET_PORTS]
+            for name in ("outside", "neighbour", "storage", *nodes, *pods_on(nodes))
+            for port in TARGET_PORTS if listens]
         # A port that is used again would find the entry of its earlier connection, with the old translation.
         # Programs on the nodes listen below and above these.
         self._ports = {name: itertools.cycle(range(10300, 30000)) for name in self.hosts}

@@ -22,6 +22,7 @@ from ..agent.last_input import items_in, last_objects, objects_of, recorded_para
 from ..agent.option_changes import earlier_values
 from ..cluster.input import with_one_file
 from ..cluster.lenient import mappings_among
+from ..expectations.node_check import has_no_rules
 from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
@@ -35,7 +36,6 @@ from ..state_dir import CACHE_SUFFIX, StateDir
 from ..trace.compare.effects import STOPS
 from ..trace.compare.entries import explaining_entries
 from ..trace.compare.footprints import Footprint, Footprints, aspects_of
-from ..trace.compare.frontends import has_proxy_rules
 from ..trace.compare.rows import Row, RowContent, compared_rows, describe_row, listed_rows
 from ..trace.compare.traffic import row_key
 from ..trace.model.limits import MOST_DESTINATIONS
@@ -138,9 +138,7 @@ def _params_for(objects: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _has_no_rules(runs: Sequence[_Run]) -> bool:
-    """Return whether the node has neither Services nor entries of Calico. Its first rules are a single edit."""
-    families = [change.before for change in begin_whole_run(runs).changes]
-    return not any(map(has_proxy_rules, families)) and not any(entries_in(families).values())
+    return has_no_rules([change.before for change in begin_whole_run(runs).changes])
 
 
 def _count_services(items: Sequence[Any]) -> int:

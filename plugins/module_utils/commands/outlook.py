@@ -9,10 +9,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ..agent.earlier_runs import last_configuration
 from ..agent.entry_session import run_entry_session
 from ..agent.followed_input import input_for_check, may_be_followed
+from ..agent.last_applied import MODULE_ORDER
+from ..agent.last_input import items_in, other_readable_params
 from ..agent.session import run_session
-from ..cluster.input import with_one_file
+from ..cluster.input import cluster_objects, with_one_file
+from ..expectations.node_check import NodeCheck
+from ..expectations.results import EXPECTED, ExpectationRequest
 from ..felix.address_names import FLOATING_IPS, POOLS, shown_entries
 from ..felix.names import TABLE as CALICO_TABLE
 from ..kube_proxy.iptables.read_options import options_from_rules
@@ -33,27 +38,51 @@ from ..state_dir import StateDir
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
+from .run_module import validated_run
 
 #: A node with more routes returns only those of its own floating IPs.
 _MOST_ROUTES = 1000
 
 
 def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]],
-            compares_all: bool = False) -> dict[str, Any]:
+            compares_all: bool = False, expectations: Sequence[Any] | None = None) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
     ``runs``: the modules that change rules, with their validated parameters. ``traffic`` of the result is None unless
-    there are several, or ``compares_all`` lifts the limit of destinations.
+    there are several, or ``compares_all`` lifts the limit of destinations. ``expectations``: the fields of an
+    ``ExpectationRequest``.
     """
-    whole = begin_whole_run(runs)
+    request = ExpectationRequest(*expectations) if expectations else None
+    source = [validated_run(request.module, request.options)] if request else []
+    whole = begin_whole_run([*runs, *source])
     for definition, params in runs:
         for plan in plans_on(whole, definition, params)[0]:
             whole.add(plan)
-    if compares_all:
-        return outlook_of(whole, whole.node, whole.traffic(ALL_DESTINATIONS))
-    return outlook_of(whole, whole.node, whole.traffic() if len(runs) > 1 else None)
+    traffic = None
+    if compares_all or len(runs) > 1:
+        traffic = whole.traffic(ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS)
+    result = outlook_of(whole, whole.node, traffic)
+    if request:
+        result[EXPECTED] = list(map(list, NodeCheck(whole, request, _objects(whole, *source[0])).results()))
+    return result
+
+
+def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> Sequence[Any]:
+    """Return the objects of a module's run. If it has none, return those of the Services that the node has."""
+    task = definition.options.from_params(with_one_file(params), True)
+    state_dir, given = StateDir(task.state_dir), params
+    if definition.has_services and may_be_followed(task):
+        followed = input_for_check(state_dir, definition.name, whole.node).merged(task, [])
+        if followed is not None:
+            return followed
+    if task.state == "present" and task.cluster:
+        return cluster_objects(task, None, []) or ()
+    if task.state != "present" or not definition.has_services:
+        given = dict(other_readable_params(replace(task, cluster=None), last_configuration(state_dir, MODULE_ORDER[0])))
+    return items_in(given) if given else ()
 
 
 def begin_whole_run(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]]) -> WholeRun:

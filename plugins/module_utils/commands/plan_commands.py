@@ -7,16 +7,14 @@ from __future__ import annotations
 
 import gc
 import json
-from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from . import preview
 from .causes import causes
 from .module_exit import exit_with
 from .outlook import outlook
-from .rule_modules import definition_of
+from .run_module import validated_run
 
 
 def main() -> None:
@@ -25,21 +23,15 @@ def main() -> None:
                             "compares_all": {"type": "bool", "default": False},
                             "option_changes": {"type": "dict"}, "is_joint": {"type": "bool", "default": False},
                             "followed": {"type": "list", "elements": "str", "default": []},
+                            "expectations": {"type": "raw"},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     params = module.params
     if params["request"]:
         exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
-    runs = [_validated(run["module"], run["options"]) for run in params["runs"]]
+    runs = [validated_run(run["module"], run["options"]) for run in params["runs"]]
     if params["option_changes"] is not None:
         exit_with(module, lambda: causes(runs, params["option_changes"], params["is_joint"], params["compares_all"],
                                          params["followed"]))
-    exit_with(module, lambda: outlook(runs, params["compares_all"]))
-
-
-def _validated(name: str, options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """Return the definition of a module, and its parameters. The module has accepted these options before."""
-    definition = definition_of(name)
-    validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
-    return definition, validator.validate(options).validated_parameters
+    exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"]))

@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 import gc
+from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..agent.entry_session import run_entry_session
 from ..agent.session import run_session
@@ -24,6 +26,7 @@ from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
 from ..reconcile.states import ModuleOptions
 from .module_exit import WARNINGS, exit_with, outcome_of
+from .rule_modules import definition_of
 
 
 def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:
@@ -42,6 +45,13 @@ def module_result(definition: ModuleDefinition[ModuleOptions], params: dict[str,
     if has_failed:
         result["failed"] = True
     return {**result, WARNINGS: warnings}
+
+
+def validated_run(module: str, options: Mapping[str, Any]) -> tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]:
+    """Return the definition of a module, and its parameters. The module has accepted these options before."""
+    definition = definition_of(module)
+    validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
+    return definition, validator.validate(options).validated_parameters
 
 
 def _future_node(options: ModuleOptions) -> CheckModeState | None:

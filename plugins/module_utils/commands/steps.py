@@ -33,14 +33,15 @@ _Result = dict[str, Any]
 
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
-    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes_first": {"type": "bool"}},
-                           supports_check_mode=True)
+    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes_first": {"type": "bool"},
+                            "expectations": {"type": "raw"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run = _StepsRun(module.check_mode, module._diff)
     run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode)
     module.exit_json(changed=False, step_results=run.results, kube_proxy_mode=run.proxy_mode,
-                     warnings_before_write=run.warnings_before_write)
+                     warnings_before_write=run.warnings_before_write,
+                     outlook=run.unchanged_outlook(module.params["expectations"]))
 
 
 class _StepsRun:
@@ -63,6 +64,15 @@ class _StepsRun:
             # The result of the write must reach the controller. A step that crashes does so again in its own task.
             with suppress(Exception):
                 self._look(steps[1:])
+
+    def unchanged_outlook(self, expectations: Sequence[Any] | None) -> _Result | None:
+        """Return the outlook of a node that has expectations and no changes. That saves the daily run an execution."""
+        if not expectations or any(step.get("plan_sha256") or step.get("failed") for step in self.results.values()):
+            return None
+        from .outlook import outlook
+
+        result, has_failed = outcome_of(lambda: outlook([], expectations=expectations), {})
+        return None if has_failed else result
 
     def _look(self, steps: Sequence[_Step]) -> Sequence[_Step]:
         """Run steps without writing. Return those from the first module that fails or would write."""

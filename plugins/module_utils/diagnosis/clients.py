@@ -22,8 +22,6 @@ PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "
 _POD_LINKS = ("bridge", *PAIRS)
 _LINK_LOCAL = ("169.254.0.0/16", "fe80::/10")
 _FAR_AWAY = {IPV4: "198.51.100.199", IPV6: "2001:db8:ffff::199"}
-#: Nothing is sent there. Rules treat the networks for documentation as private, so these are addresses of the internet.
-INTERNET = {IPV4: "11.22.33.44", IPV6: "2a00:11:22::44"}
 #: A failure counts if it concerns all of so many pods. A rule about a single pod is probably intended.
 _SAMPLE = 3
 

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
+from ipaddress import ip_address, ip_network
 
 from ..cluster.fields import format_name
 from ..finding import ERROR, NOTE, Code, Message
-from ..messages import join_first, short_repr
-from ..netfilter.rules.addresses import parse_address, parse_network
+from ..messages import first_names, join_first, short_repr
+from ..netfilter.rules.addresses import family_of, parse_address, parse_network
 from .objects.cluster import Node
 from .objects.services import ServicePort
 from .options import ProxyOptions
@@ -37,6 +38,26 @@ def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoin
     return [*(node_name_warnings(nodes, endpoint_nodes, options.node_name) if options.node_name else ()),
             *_shared_frontends(ports), *_misused_external_ips(nodes, ports, options), *_shared_node_ports(ports),
             *_refused_external_ips(ports)]
+
+
+def unreachable_frontends(ports: Mapping[str, Sequence[ServicePort]], options: ProxyOptions) -> Iterator[str]:
+    """Yield a warning for each option that keeps clients from frontends. ``ports``: the service ports by family."""
+    for family, of_family in ports.items():
+        networks = [network.text for network in options.nodeport_networks(family)
+                    if not ip_network(network.text).is_loopback]
+        has_address = any(family_of(text) == family and _is_reachable(text) for text in options.local_addresses)
+        if networks and has_address and not any(map(_is_reachable, options.nodeport_ips(family))):
+            yield (f"nodeport_addresses: this node has no address in {first_names(networks)}, so other hosts cannot "
+                   f"reach its {family} node ports. Add its network")
+        knows_pods = options.interface or any(parse_network(cidr).family == family for cidr in options.cidrs)
+        local = sorted({_service(port) for port in of_family if port.external_policy_local and port.load_balancer_vips})
+        if local and not knows_pods:
+            yield (f"detect_local: no {family} network of pods is set, so pods reach the load balancer of "
+                   f"{first_names(local)} only on nodes with an endpoint. Set its cidrs to the networks of the pods")
+
+
+def _is_reachable(address: str) -> bool:
+    return not (ip_address(address).is_loopback or ip_address(address).is_link_local)
 
 
 def node_name_warnings(nodes: Mapping[str, Node], endpoint_nodes: Collection[str],

@@ -27,7 +27,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, ModuleDefinition
 from .arguments import ProxyParams
-from .checks import nearest_names
+from .checks import nearest_names, unreachable_frontends
 from .detect.detect import detect
 from .detect.localhost import is_gate_on
 from .detect.old_options import observed_changes
@@ -88,7 +88,13 @@ def provider_for(params: ProxyParams, cluster: Cluster | None, input_warnings: S
     source = empty
     if cluster is not None:
         source.warnings.extend(cluster.warnings)
-        source = empty._replace(cluster=cluster, options=options_for(params, cluster, context))
+        options = options_for(params, cluster, context)
+        source = empty._replace(cluster=cluster, options=options)
+        # The follower would repeat the check for each change, and an audit has findings of its own.
+        is_follower, is_audit = memo is not NO_MEMO, not context.with_repairs
+        if params.state == "present" and not (is_follower or is_audit):
+            ports = {family: cluster.ports[family] for family in context.families()}
+            source.warnings.extend(unreachable_frontends(ports, options))
     removes_all = (params.state, params.mode) == ("absent", AUTO)
     if removes_all and _has_only_nft(context):
         return NFTABLES_MODE.dataplane(source)

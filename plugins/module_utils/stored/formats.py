@@ -82,8 +82,9 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 #: It also adds ``pins``. An older plan pins no variable of the window, and no option.
 #: Version 6 adds ``storage`` to the pinned variables. An older plan does not pin it.
 #: Version 7 adds ``verdict.accept``, and ``followed`` to the pins. In an older plan, no module is followed.
+#: Version 8 adds ``expectations``, and ``node_expect`` to the pinned variables. An older plan pins none.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
-                       _with_losses_by_host, dict, dict], key="plan_format")
+                       _with_losses_by_host, dict, dict, dict], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")

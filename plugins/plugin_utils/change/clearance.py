@@ -12,6 +12,7 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_list
 
+from ...module_utils.trace.compare.effects import LOSSES
 from ..common.host_notes import HostNotes
 from ..common.settings import Options
 from .gate import Gate
@@ -23,7 +24,8 @@ _REFUSALS = HostNotes("refusals")
 STOPPED = "The summary above says why this run stops"
 
 
-def clear_for_writing(module: str, options: Options, record: HostRecord, gate: Gate, is_pinned: bool) -> None:
+def clear_for_writing(module: str, options: Options, record: HostRecord, gate: Gate, is_pinned: bool,
+                      has_expectations: bool = False) -> None:
     """Change the options of a module so that it writes nothing that no verdict has approved.
 
     ``is_pinned``: the run must write only what a plan has shown.
@@ -32,9 +34,13 @@ def clear_for_writing(module: str, options: Options, record: HostRecord, gate: G
         leave_to_verdict(module, options, gate)
         return
     # No verdict has seen these options. The module judges them alone, and knows no accepted names.
-    if refused := gate.refused_by(module):
+    refused = list(gate.refused_by(module))
+    if has_expectations:
+        # It cannot check them, and any loss may break one.
+        refused.append(LOSSES)
+    if refused:
         if not options.values.get("refuse"):
-            options.variables["refuse"] = "nodenet_refuse"
+            options.variables["refuse"] = "nodenet_refuse" if gate.refused_by(module) else "node_expect"
         options.values["refuse"] = list(dict.fromkeys([*check_type_list(options.values.get("refuse") or []), *refused]))
     if is_pinned:
         # This is the checksum of a plan without changes.

@@ -70,8 +70,9 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
         plan.results[name] = result
     if problem := window.node_problem(modules.host, plan.results, modules):
         return plan, _refused(problem)
-    has_gate = window.compares_losses or bool(modules.gate.refused)
-    if needs_outlook or (plan.changes_rules and (has_gate or is_summarised)):
+    has_gate = window.compares_losses or modules.needs_verdict
+    shows_expectations = is_summarised and bool(modules.expectations)
+    if needs_outlook or shows_expectations or (plan.changes_rules and (has_gate or is_summarised)):
         plan = plan._replace(outlook=modules.outlook(plan.results, is_gate=has_gate and plan.changes_rules))
     if not (plan.changes_rules and window.compares_losses):
         return plan, None
@@ -83,7 +84,7 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
 def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, dict[str, Any] | None]:
     """Like :func:`check_node`, for a node whose batch begins. Judge it alone, and approve it unless it is refused."""
     plan, failure = check_node(modules, window)
-    if not failure and plan.changes_rules and modules.gate.refused:
+    if not failure and plan.changes_rules and modules.needs_verdict:
         evidence = plan.evidence(modules.gate, window.shown_losses(modules.host))
         verdict = judge({modules.host: evidence}, taken_over=TAKEN_OVER.all())
         if verdict.refused:

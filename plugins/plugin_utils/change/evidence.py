@@ -9,6 +9,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...module_utils.expectations.results import EXPECTED, ExpectationResult
 from ..common.report.groups import ModuleResult
 from ..common.report.results import error_of
 from ..common.report.traffic import Traffic
@@ -54,6 +55,7 @@ class HostEvidence(NamedTuple):
     shown: ShownLosses | None = None
     #: The new values of the options that select the addresses of node ports; empty if none is known to change.
     node_port_options: str = ""
+    expectations: Sequence[ExpectationResult] = ()
 
     @classmethod
     def of(cls, modules: Sequence[ModuleResult], outlook: Mapping[str, Any] | None,
@@ -64,10 +66,20 @@ class HostEvidence(NamedTuple):
                                list(dict.fromkeys(name for module in modules for name in module.accepted)))
         traffic = total_traffic(outlook.get("traffic"), [module.traffic for module in modules])
         has_failed = bool(outlook.get("failed"))
-        entries = Outlook(*(outlook[name] for name in Outlook._fields)) if outlook and not has_failed else None
+        entries = Outlook(*(outlook[name] for name in Outlook._fields)) if "after" in outlook else None
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
-        return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options)
+        return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options,
+                   list(_expectations(outlook, traffic)))
+
+
+def _expectations(outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[ExpectationResult]:
+    """Yield the results of the node. Only the losses show whether it still has the rules of a missing Service."""
+    losing = {change.service_name for change in traffic.known_changes if change.is_loss}
+    has_gaps = bool(traffic.unfinished or traffic.unlisted_losses)
+    for result in map(ExpectationResult._make, outlook.get(EXPECTED, ())):
+        is_removed = result.missing_service and (result.missing_service in losing or has_gaps)
+        yield result._replace(is_broken=True) if is_removed else result
 
 
 def _gaps(modules: Sequence[ModuleResult], outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[str]:

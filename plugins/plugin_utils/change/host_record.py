@@ -83,6 +83,8 @@ class HostRecord:
     are_steps_known: bool = True
     #: By step. A write replaces all of them.
     results: dict[str, StepResult] = field(default_factory=dict)
+    #: The outlook of a host without changes, if the last execution has returned it.
+    outlook: dict[str, Any] | None = None
     #: The time after which the results are too old for a later task, in seconds since 1970.
     expires: float = 0
     #: The ``judged_digest`` of the options of each module that the next verdict covers.
@@ -130,4 +132,5 @@ class HostRecord:
 
     def forget_results(self) -> None:
         """Drop the results because the node may have changed. That of ``STORED`` is about the time before."""
+        self.outlook = None
         self.results = {step: known for step, known in self.results.items() if step == STORED}

@@ -71,10 +71,14 @@ class HostSteps:
     """The steps of ``record``, whose results it keeps. Methods raise ``AnsibleError``."""
 
     def __init__(self, action: Any, variables: Variables, record: HostRecord,
-                 module_options: Callable[[str, Variables], Options]) -> None:
-        """``action``: the plugin of the task. ``module_options``: returns those of a module that changes rules."""
+                 module_options: Callable[[str, Variables], Options],
+                 expectations: Callable[[Mapping[str, Mapping[str, Any]]], list[Any] | None]) -> None:
+        """``action``: the plugin of the task. ``module_options``: returns those of a module that changes rules.
+
+        ``expectations``: returns the request for the node, given the arguments of all modules.
+        """
         self._action, self._variables, self._record = action, variables, record
-        self._module_options = module_options
+        self._module_options, self._expectations = module_options, expectations
         self._outcomes: list[dict[str, Any]] = []
 
     def look(self, is_check: bool) -> None:
@@ -147,14 +151,15 @@ class HostSteps:
             requests = self._requests(action, options)
             steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
                      for step, request in requests.items()]
-            outcome = run_on_node(action, "metal.nodenet.steps", {"steps": steps, "writes_first": writes_first},
-                                  self._variables.raw)
+            arguments = {"steps": steps, "writes_first": writes_first, **self._for_outlook(requests, is_check)}
+            outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
         finally:
             action._remove_tmp_path(action._connection._shell.tmpdir)
         if outcome.get("failed"):
             return outcome
         self._outcomes.append(outcome)
         self._renew_results()
+        self._record.outlook = outcome["outlook"]
         for warning in outcome["warnings_before_write"]:
             Display().warning(printable(f"{self._record.host}: {warning}"))
         for step, result in outcome["step_results"].items():
@@ -169,6 +174,13 @@ class HostSteps:
                                                     request.explained(result) if is_module else result,
                                                     is_check or not is_module)
         return {}
+
+    def _for_outlook(self, requests: Mapping[str, RuleRequest], is_check: bool) -> dict[str, Any]:
+        """Return the argument with which a check of all modules also checks the expectations."""
+        modules = [step for step in self._record.steps if step in MODULE_ORDER]
+        if not (is_check and modules and requests.keys() >= set(modules)):
+            return {}
+        return {"expectations": self._expectations({module: requests[module].arguments for module in modules})}
 
     def _requests(self, action: Any, options: dict[str, Options]) -> dict[str, RuleRequest]:
         """Send the files of the steps, up to one whose files are invalid. Raises its error if it is the first."""

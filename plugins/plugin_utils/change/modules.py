@@ -10,12 +10,15 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ansible.errors import AnsibleConnectionFailure, AnsibleError
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.expectations.expectation import Expectation
+from ...module_utils.expectations.results import EXPECTED, ExpectationResult, Grade
 from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ..common.expect_variables import read_expectations
 from ..common.inner_action import load_action
 from ..common.node.python import run_on_node
 from ..common.node.transfer import remote_state_dir
@@ -25,8 +28,9 @@ from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_
 from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
 from .floating_ips import places_by_objects
 from .gate import Gate
+from .host_export import HostExport
 from .host_record import STORED, HostRecord
-from .host_steps import GUARD_STATUS, HostSteps, steps_of_node
+from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node
 from .losses import node_traffic
 from .review import with_options
 
@@ -62,7 +66,7 @@ class NodeModules:
             self._values["node_cluster"] = cluster
         self.variables = variables.of_values(self._values)
         self._demands = Demands(is_judged_later=True)
-        self._steps = HostSteps(action, self.variables, self.record, self._demanded)
+        self._steps = HostSteps(action, self.variables, self.record, self._demanded, self._expectation_request)
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
         #: The arguments that each module has got on the node.
@@ -85,6 +89,40 @@ class NodeModules:
     def gate(self) -> Gate:
         """What the host demands of a verdict."""
         return Gate.of(self.variables)
+
+    @cached_property
+    def expectations(self) -> list[Expectation]:
+        """The entries of ``node_expect``. Raises ``AnsibleActionFail``."""
+        if self.variables.raw.get("fleet_removes"):
+            return []
+        try:
+            return read_expectations(self.variables.raw, self.variables.read)
+        except ValueError as error:
+            raise AnsibleActionFail(str(error)) from None
+
+    @property
+    def needs_verdict(self) -> bool:
+        """Whether a verdict can refuse the changes of the host."""
+        return bool(self.expectations or self.gate.refused)
+
+    @cached_property
+    def _export(self) -> HostExport:
+        return HostExport(self.action, self.variables, (self.options(name).values for name in self.names()))
+
+    def _is_whole(self) -> bool:
+        """Return whether the run has all modules and steps that the variables give the node."""
+        return True
+
+    def _expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> list[Any] | None:
+        if not self.expectations or not sent or any(arguments.get("saves") for arguments in sent.values()):
+            return None
+        prepares = self._is_whole() and needs_prerequisites(self.variables)
+        request = self._export.request(self.expectations, sent, prepares)
+        return list(request._replace(has_all_modules=self._is_whole()))
+
+    def _with_contradictions(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:
+        warnings = [] if result.get("failed") else self._export.warnings(module, options.values)
+        return {**result, "warnings": [*(result.get("warnings") or ()), *warnings]} if warnings else result
 
     def look(self, demands: Demands) -> dict[str, Any]:
         """Check all steps of apply in one execution, for its later tasks. Return what Ansible has added."""
@@ -125,7 +163,7 @@ class NodeModules:
         self._demands = demands
         self._add_demands(module, options)
         known = self._steps.result(module, options, bool(self.action._task.check_mode))
-        return self._steps.with_ansible_fields(known.for_task())
+        return self._with_contradictions(module, options, self._steps.with_ansible_fields(known.for_task()))
 
     def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
         """Return a result with the warnings and facts that Ansible has added to the executions."""
@@ -145,13 +183,26 @@ class NodeModules:
         """
         changing = [name for name, result in results.items() if result.get("plan_sha256")]
         compares_all = is_gate and (len(changing) > 1 or bool(node_traffic(results, None).unfinished))
-        has_only_services = results.keys() <= {KUBE_PROXY} and not compares_all
-        if has_only_services or any(arguments.get("saves") for arguments in self.sent.values()):
+        if not (compares_all or self.expectations) and results.keys() <= {KUBE_PROXY}:
             return None
-        # Alone, kube-proxy's rules change no entry, and their effects are known.
-        runs = [{"module": name, "options": _for_outlook(self.sent[name])}
-                for name in changing if compares_all or changing != [KUBE_PROXY]]
-        outlook = self.command(OUTLOOK, {"runs": runs, "compares_all": compares_all})
+        outlook: dict[str, Any] = {}
+        if not any(arguments.get("saves") for arguments in self.sent.values()):
+            outlook = self._read_outlook(changing, compares_all)
+        if self.expectations and EXPECTED not in outlook:
+            reason = error_of(outlook) or "saved rules cannot show it"
+            outlook[EXPECTED] = [[*ExpectationResult(entry.text, entry.subject, int(Grade.UNKNOWN), bool(changing),
+                                                     reason=reason)] for entry in self.expectations]
+        return outlook or None
+
+    def _read_outlook(self, changing: list[str], compares_all: bool) -> dict[str, Any]:
+        outlook = self.record.outlook
+        if changing or not outlook:
+            sent = {name: _for_outlook(arguments) for name, arguments in self.sent.items()}
+            # Alone, kube-proxy's rules change no entry, and their effects are known.
+            needs_plans = compares_all or self.expectations or changing != [KUBE_PROXY]
+            outlook = self.command(OUTLOOK, {
+                "runs": [{"module": name, "options": sent[name]} for name in changing if needs_plans],
+                "compares_all": compares_all, "expectations": self._expectation_request(sent)})
         if outlook.get("pods"):
             outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
         return outlook
@@ -204,6 +255,7 @@ class NodeModules:
         demands, options = self._demands, self._demanded(module, self.variables)
         known = self._steps.result(module, options, demands.is_judged_later or bool(self.action._task.check_mode))
         self.sent[module], result = known.sent, self._steps.with_ansible_fields(known.result)
+        result = self._with_contradictions(module, options, result)
         self.record.judged[module] = judged_digest(options)
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
@@ -225,7 +277,7 @@ class NodeModules:
             leave_to_verdict(module, options, self.gate)
         else:
             stop_if_refused(self.host, self.action._task)
-            clear_for_writing(module, options, self.record, self.gate, demands.is_pinned)
+            clear_for_writing(module, options, self.record, self.gate, demands.is_pinned, bool(self.expectations))
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:
         try:

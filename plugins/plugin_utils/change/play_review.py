@@ -122,7 +122,8 @@ class PlayReview:
         for host, text in self._texts(ready, _SHOWN).items():
             keys, *flags = json.loads(text)
             shown[host] = ShownLosses(frozenset(keys), *flags)
-        fleet = read_fleet(self._folder, ready, self._texts(ready, _ERROR), shown)
+        fleet = read_fleet(self._folder, ready, self._texts(ready, _ERROR), shown,
+                           has_all_hosts=not self.play.beyond_limit and len(ready) == len(self.play.hosts))
         fleet.beyond_limit = self.play.beyond_limit
         return fleet
 

@@ -70,6 +70,9 @@ class RoleSteps(NodeModules):
         """Return the modules that the look has expected."""
         return [step for step in self.record.steps if step in MODULE_ORDER]
 
+    def _is_whole(self) -> bool:
+        return self.name == "node" and self._has_tag("kube_nat") and self._has_tag("calico_nat")
+
     def expected_steps(self) -> list[str]:
         """Return the steps that variables and tags select. Raises ``AnsibleError`` and ``ValueError``."""
         own = {"node": MODULE_ORDER, "kube_nat": (KUBE_PROXY,), "calico_nat": CALICO_MODULES}[self.name]

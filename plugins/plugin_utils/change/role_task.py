@@ -40,7 +40,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         return variables.with_values({STORED_BEFORE: role.find_stored(role.demands())})
 
     def run_module(options: Options) -> dict[str, Any]:
-        if record.stage == ReviewStage.NONE and not is_check and role.gate.refused:
+        if record.stage == ReviewStage.NONE and not is_check and role.needs_verdict:
             warn_about_partial_review(role.name, host, '--start-at-task, or tags that skip "Look at the node"')
         result = role.run_for_task(module, options, role.demands())
         if is_reviewed:

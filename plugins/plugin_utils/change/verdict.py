@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import NamedTuple
 
+from ...module_utils.expectations.results import ExpectationResult, Grade
 from ...module_utils.text_enum import TextEnum
 from ...module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ..common.report.traffic import Change
@@ -57,6 +58,8 @@ class Harm(NamedTuple):
     ruling: Ruling = Ruling.REPORTED
     #: False if a pinned plan did not show it.
     is_shown: bool = True
+    #: The result for an expectation that the run breaks. Such a harm is refused without a gate.
+    broken: ExpectationResult | None = None
 
     @property
     def names(self) -> set[str]:
@@ -78,6 +81,8 @@ class Harm(NamedTuple):
         """Return what an exact name must cover to accept the harm on a host."""
         if self.connections:
             return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
+        if self.broken:
+            return {LostGroup(self.reason)}
         # The reason names hosts and pods, which differ with each batch.
         return {LostGroup(f"{self.subject} {self.risk.value} {self.remark.key.title if self.remark else ''}")}
 
@@ -162,6 +167,10 @@ def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
             for subject in change.causes:
                 lost[subject].append(change)
     yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
+    for result in evidence.expectations:
+        if result.is_broken and result.released_address not in moved:
+            risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
+            yield Harm(risk, result.subject, (), f"{result.text}: {result.label} grade {result.grade}", broken=result)
     # A gap can hide any effect of any subject.
     yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
@@ -219,7 +228,7 @@ def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[li
             ruling = Ruling.REPORTED
             if is_covered and is_shown:
                 ruling = Ruling.ACCEPTED
-            elif any(effect in evidence.gate.refused for effect in harm.refused_by):
+            elif harm.broken or any(effect in evidence.gate.refused for effect in harm.refused_by):
                 ruling = Ruling.REFUSED
             ruled.append(harm._replace(hosts=(host,), ruling=ruling, is_shown=is_shown))
     return ruled, used

@@ -41,6 +41,8 @@ class Window:
         self.probe_tasks: str = (value("nodenet_probe_tasks") or {}).get("path", "")
         self.plan_name: str = value("nodenet_plan")
         self.batches: list[int | str] = value("nodenet_serial")
+        # An invalid entry on one host stops the run before the first batch.
+        value("node_expect")
         if value("nodenet_planned_input") and self.plan_name and self.has_current_endpoints:
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
                              "to false")

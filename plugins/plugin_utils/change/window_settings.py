@@ -13,6 +13,8 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
 
+from ..common.entry_lists import EXPECT
+from ..common.expect_variables import read_expectations
 from ..common.files import sha256_of
 from ..common.host_notes import HostNotes
 from ..common.host_variables import variables_by_host
@@ -42,7 +44,7 @@ class WindowSettings(NamedTuple):
     values: dict[str, Any]
     #: The error for each variable that has no value. It can quote a secret.
     problems: dict[str, str]
-    #: Whether the host refuses losses or other effects.
+    #: Whether the host refuses losses or other effects, or has expectations.
     refuses_losses: bool = False
     #: Whether a role saves its review as a plan.
     makes_plan: bool = False
@@ -82,6 +84,7 @@ def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: 
         names += ["nodenet_plan", "nodenet_strict"]
     for name in names:
         _add(settings, name, resolve, variables, name)
+    _add(settings, EXPECT, _host_value, EXPECT, variables, True)
     if role == "node":
         _add(settings, STORAGE, _storage, variables)
     return settings
@@ -111,7 +114,7 @@ def _resolve(variables: Variables, of_run: WindowSettings) -> WindowSettings:
     if variables.raw.get(PLAYBOOK) == "plan" or settings.values.get("nodenet_plan"):
         _add(settings, STORAGE, _storage, with_defaults)
     with suppress(AnsibleActionFail, TypeError):
-        return settings._replace(refuses_losses=bool(Gate.of(with_defaults).refused))
+        return settings._replace(refuses_losses=bool(settings.values.get(EXPECT) or Gate.of(with_defaults).refused))
     return settings
 
 
@@ -123,6 +126,8 @@ def _add(settings: WindowSettings, name: str, read: Callable[..., Any], *argumen
 
 
 def _host_value(name: str, variables: Variables, is_set: bool) -> Any:
+    if name == EXPECT:
+        return [entry.text for entry in read_expectations(variables.raw, variables.read)]
     value = value_or_default(name, variables.read(name) if is_set else None)
     if name == "nodenet_probes" and value:
         own_names = {str(variables.get(own)).lower() for own in ("inventory_hostname", "ansible_host")}

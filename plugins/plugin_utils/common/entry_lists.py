@@ -17,7 +17,7 @@ from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.messages import short_repr
 
 SEPARATOR = "__"
-#: The variables that take a suffix, with their module and option.
+#: The variables of modules that take a suffix, with their module and option.
 ENTRY_LISTS = {
     "kube_nat_services": ("kube_nat_chains", "services"),
     "kube_nat_endpoint_slices": ("kube_nat_chains", "endpoint_slices"),
@@ -30,6 +30,8 @@ ENTRY_LISTS = {
     "calico_nat_service_loop_block_cidrs": ("service_loop_block", "cidrs"),
     "calico_nat_service_loop_block_pools": ("service_loop_block", "pools"),
     "calico_nat_host_ips_addresses": ("calico_host_ips", "addresses")}
+EXPECT = "node_expect"
+WITH_SUFFIX = (*ENTRY_LISTS, EXPECT)
 #: Objects in these lists may leave out their kind.
 DEFAULT_KINDS = {"services": "Service", "endpoint_slices": "EndpointSlice"}
 _CLUSTER_WIDE_KINDS = ("IPPool", "Node")
@@ -54,12 +56,12 @@ class _Claim(NamedTuple):
 def is_part(name: str) -> bool:
     """Return whether a variable adds entries to a list."""
     base, _separator, suffix = name.partition(SEPARATOR)
-    return bool(suffix) and base in ENTRY_LISTS
+    return bool(suffix) and base in WITH_SUFFIX
 
 
 def parts_of(name: str, names: Iterable[str]) -> list[str]:
     """Return those of ``names`` that add entries to the variable ``name``, sorted."""
-    if name not in ENTRY_LISTS:
+    if name not in WITH_SUFFIX:
         return []
     return sorted(part for part in names if str(part).startswith(name + SEPARATOR) and is_part(part))
 

@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Iterator
 
 from ...module_utils.messages import first_names
+from .entry_lists import SEPARATOR
 from .host_variables import PREFIXES, variables_by_host
 from .protections import PROTECTING
 from .settings import Variables
@@ -43,7 +44,7 @@ def _problems(variables: Variables, only: Collection[str] | None) -> Iterator[st
     for name, meant in near_misses.items():
         if (only is not None and meant not in only) or _is_used(name, variables, near_misses):
             continue
-        if only is not None or meant in PROTECTING:
+        if only is not None or meant.partition(SEPARATOR)[0] in PROTECTING:
             yield f"{describe_misspelled(name, meant)} That variable protects the nodes, so correct or rename this one"
         elif variables.is_on("nodenet_strict"):
             yield f"{describe_misspelled(name, meant)} With nodenet_strict, you must correct or rename it"

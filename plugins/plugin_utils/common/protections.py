@@ -12,6 +12,7 @@ from typing import Any
 from ansible.module_utils.parsing.convert_bool import BOOLEANS_FALSE
 from ansible.utils.helpers import pct_to_int
 
+from .entry_lists import SEPARATOR
 from .variable_table import VARIABLES, Pin
 
 PROTECTING = frozenset(name for name, variable in VARIABLES.items() if variable.protects)
@@ -22,6 +23,7 @@ def would_protect(name: str, value: Any, current: Any) -> bool:
 
     Both can be templates, whose results are unknown.
     """
+    name = name.partition(SEPARATOR)[0]
     if name not in PROTECTING or value is None:
         return False
     current = VARIABLES[name].default if current is None else current

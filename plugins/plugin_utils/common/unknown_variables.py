@@ -14,7 +14,7 @@ from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
-from .entry_lists import ENTRY_LISTS, SEPARATOR, is_part
+from .entry_lists import SEPARATOR, WITH_SUFFIX, is_part
 from .files import COLLECTION
 from .host_variables import PREFIXES
 from .protections import PROTECTING
@@ -69,7 +69,7 @@ def misspelled(names: Iterable[str]) -> Iterator[tuple[str, str]]:
 def describe_misspelled(name: str, meant: str) -> str:
     """Return the sentences about a result of ``misspelled``."""
     text = f"{name} is not a variable of metal.nodenet and has no effect there."
-    if name.startswith(meant + SEPARATOR) and meant not in ENTRY_LISTS:
+    if name.startswith(meant + SEPARATOR) and meant not in WITH_SUFFIX:
         text += " Only lists of entries take a suffix."
     return f"{text} Did you mean {meant}?"
 
@@ -90,7 +90,7 @@ def _meant(name: str) -> str:
     if suffix:
         meant = base if base in _PUBLIC else _meant(base)
         if meant:
-            return meant + SEPARATOR + suffix if meant in ENTRY_LISTS else meant
+            return meant + SEPARATOR + suffix if meant in WITH_SUFFIX else meant
     return _MISTAKEN.get(name) or _with_other_prefix(name) or _with_other_ending(name) or _with_separator(name)
 
 
@@ -104,13 +104,13 @@ def _with_other_ending(name: str) -> str:
     if prefix in _OWN:
         similar[:0] = [other + ending for other in ("node_", *PREFIXES) if other + ending in _PUBLIC]
     # A single underscore before a suffix.
-    if similar and similar[0] in ENTRY_LISTS:
+    if similar and similar[0] in WITH_SUFFIX:
         return _with_separator(name) or similar[0]
     return similar[0] if similar else ""
 
 
 def _with_separator(name: str) -> str:
-    return next((base + SEPARATOR + name.removeprefix(f"{base}_") for base in ENTRY_LISTS
+    return next((base + SEPARATOR + name.removeprefix(f"{base}_") for base in WITH_SUFFIX
                  if name.startswith(f"{base}_") and name.removeprefix(base).strip("_")), "")
 
 

@@ -279,6 +279,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "rollback": "the run to undo: newest, the id of a run, or last_per_node"}, "newest"),
     "nodenet_follow_floating_ips": PlaybookVariable("bool", "follow", {
         "follow": "also grant the right to read Pods and WorkloadEndpoints"}, False, may_be_empty=True),
+    "nodenet_inventories": PlaybookVariable("list", "molecule_init", {
+        "molecule_init": "paths of inventories, each of which gets its own scenario"},
+        computed_default="the inventory in ansible.cfg, or inventory.yml"),
     "nodenet_ci": PlaybookVariable("str", "molecule_init", {
         "molecule_init": "github or gitlab: also write requirements.yml and a CI file, which runs the scenario on each "
                          "pull request and a plan after the merge. See docs/ci.md"},
@@ -287,6 +290,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     # Variables of the roles that protect a window, or that have a meaning of their own in a playbook.
     **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
                     _setting("list", "plan apply remove", {}, pin=Pin.MORE_ENTRIES, choices=REFUSABLE)),
+    "node_expect": _setting("list", "plan apply", {}, pin=Pin.MORE_ENTRIES, elements="raw"),
     "node_accept": _setting("list", "plan apply remove", {}, protects=False, harmless=_ACCEPTS_SHOWN),
     **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (
         ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),

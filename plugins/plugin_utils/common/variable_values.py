@@ -37,7 +37,7 @@ _OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "co
 #: These playbooks check all their hosts at the start. In an audit, a mistake on one host hides no other result.
 _CHECK_ALL_HOSTS = ("plan", "prepare", "remove", "ipvs_cleanup", "follow")
 _REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
-_OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on"]
+_OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on", "node_expect"]
 _ONLY_OF_PLAYBOOKS = ("nodenet_strict", "nodenet_probes", "nodenet_probe_tasks", "nodenet_commit_confirm",
                       "nodenet_serial", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
                       "nodenet_node_networks", "nodenet_planned_input")

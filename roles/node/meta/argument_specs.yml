@@ -127,6 +127,13 @@ argument_specs:
             accepted.
         type: list
         elements: str
+      node_expect: &node_expect
+        description:
+          - Connections that must work, or must not. Each entry has the keys C(from) and C(to), and can have C(works),
+            C(masqueraded), C(reaches), C(via), C(frontend), C(family) and C(name). A run that breaks one is refused.
+            Variables such as C(node_expect__edge) add entries. See docs/expectations.md.
+        type: list
+        elements: dict
       node_guard: &node_guard
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the node. The modules write only while it
@@ -164,6 +171,7 @@ argument_specs:
       node_diff_limit: *node_diff_limit
       node_refuse: *node_refuse
       node_accept: *node_accept
+      node_expect: *node_expect
       node_guard: *node_guard
       node_expect_plans: *node_expect_plans
   review:

@@ -8,6 +8,9 @@ nodes:
   vars:
     node_cluster: cluster.yml
     node_refuse: [losses]
+    node_expect:
+      - {from: 10.244.2.11, to: "203.0.113.10:8080", masqueraded: true}
+      - {from: pods, to: shop/web}
     node_calico_nat: true
     kube_nat_detect_local: {cidrs: [10.244.0.0/15]}
     calico_nat_masq_pools:

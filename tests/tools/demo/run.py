@@ -59,10 +59,11 @@ def main() -> None:
     create_network()
     playbook("apply", is_quiet=True)
     connect(is_changed=False)
-    step("2. Make an edit for each of the four modules. One blocks a range that is in use, so the plan fails")
+    step("2. Make an edit for each of the four modules. One breaks an expectation, so the plan fails")
     edit(WINDOW)
-    if "LOSS" not in playbook("plan", "-e", "nodenet_dir=refused", fails=True):
-        sys.exit("The plan has failed, but not for the loss.")
+    output = playbook("plan", "-e", "nodenet_dir=refused", fails=True)
+    if "LOSS" not in output or "BREAK" not in output:
+        sys.exit("The plan has failed, but not for the loss and the expectation.")
     step("3. Take that range out, and apply the new plan")
     edit(CORRECTION)
     playbook("plan", is_quiet=True)

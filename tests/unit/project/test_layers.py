@@ -23,7 +23,7 @@ _LAYERS = (
     ("commands",),
     ("agent", "system"),
     ("audit", "probes"),
-    ("diagnosis",),
+    ("diagnosis", "expectations"),
     ("kube_proxy", "felix"),
     ("cluster",),
     ("reconcile",),

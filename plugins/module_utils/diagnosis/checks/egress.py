@@ -22,10 +22,10 @@ from ...trace.evaluate.connection import Exchange, connect
 from ...trace.model.packets import Branch, Observer
 from ...trace.model.ranges import Ranges, interface_names, intersect, single, subtract
 from ...trace.model.routing import Routing
-from ...trace.model.values import address_number
+from ...trace.model.values import INTERNET, address_number
 from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
-from ..clients import INTERNET, Client, host_in
+from ..clients import Client, host_in
 from ..drops import BLOCKED, REPLY_NOT_TRANSLATED
 from ..frontends import OUTSIDE_HOST
 from ..judge import judge

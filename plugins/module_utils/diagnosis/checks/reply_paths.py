@@ -19,10 +19,10 @@ from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import Branch, Packets
 from ...trace.model.ranges import ANY, contains, interface_names, only, only_interface
 from ...trace.model.routing import UNICAST, Routing
-from ...trace.model.values import network_ranges
+from ...trace.model.values import INTERNET, network_ranges
 from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
-from ..clients import INTERNET, Client
+from ..clients import Client
 from ..drops import RP_FILTER, drop_of
 from ..frontends import CLUSTER_IP, NODE_PORT
 from ..masquerading import PRIVATE

@@ -87,3 +87,5 @@ MULTICAST = {IPV4: network_ranges("224.0.0.0/4"), IPV6: network_ranges("ff00::/8
 CLIENT_PORTS = (32768, 61000)
 #: One of them. If a trace left the port open, each rule that closes a port could match the reply.
 CLIENT_PORT = 47123
+#: Stands for the internet. Nothing is sent there. Firewalls treat the networks for documentation as private.
+INTERNET = {IPV4: "11.22.33.44", IPV6: "2a00:11:22::44"}

@@ -30,13 +30,18 @@ class EntryKind(TextEnum):
     SERVICE = "Service"
     #: Any other object.
     OBJECT = "object"
-    #: The last three are no edits.
+    #: The remaining kinds are no edits.
+    BROKEN = "broken expectation"
+    UNMET = "unmet expectation"
+    UNCHECKED = "unknown expectation"
     DRIFT = "drift"
     UNKNOWN = "unknown"
     NOTE = "note"
 
 
-_SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " "}
+_SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", EntryKind.BROKEN: "!",
+          EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?"}
+OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
 
 
 class EffectLine(NamedTuple):
@@ -81,9 +86,18 @@ class Entry(NamedTuple):
     @property
     def label(self) -> str:
         """What stands before the sign; usually empty."""
+        if self.kind == EntryKind.BROKEN:
+            return "BREAK (accepted)" if self.is_accepted else "BREAK"
+        if self.kind == EntryKind.UNMET:
+            return "UNMET"
         if self.is_loss:
             return "Loss (accepted)" if self.is_accepted else "Loss"
         return "Accepted" if self.is_accepted else ""
+
+    @property
+    def is_red(self) -> bool:
+        """Whether it needs the reviewer's attention, unless it is accepted."""
+        return self.is_loss or self.kind == EntryKind.UNMET
 
     @property
     def mark(self) -> str:
@@ -145,7 +159,7 @@ def terminal_lines(entries: Sequence[Entry]) -> Iterator[tuple[str, bool]]:
     heads = [printable(f"{entry.label.replace('Loss', 'LOSS'):<5} {entry.mark} {entry.head}") for entry in entries]
     column = max((len(head) for head in heads if len(head) <= _HOSTS_COLUMN), default=0)
     for entry, head in zip(entries, heads, strict=True):
-        is_red = entry.is_loss and not entry.is_accepted
+        is_red = entry.is_red and not entry.is_accepted
         yield from ((line, is_red) for line in _wrapped(f"{head:<{column}}  {entry.where}".rstrip()))
         for effect in entry.shown_effects:
             yield from ((line, is_red and effect.is_loss) for line in _wrapped(f"{'':10}{printable(effect.text)}"))
@@ -156,8 +170,8 @@ def _wrapped(line: str) -> list[str]:
 
 
 def count_of(entries: Sequence[Entry]) -> str:
-    """Return a text such as ``5 edits, 2 with losses``, about all entries but notes; empty without any."""
-    counted = [entry for entry in entries if entry.kind != EntryKind.NOTE]
+    """Return a text such as ``5 edits, 2 with losses``, without notes and expectations; empty without entries."""
+    counted = [entry for entry in entries if entry.kind not in (EntryKind.NOTE, *OF_EXPECTATIONS)]
     if not counted:
         return ""
     edits, losing = sum(bool(entry.edits) for entry in counted), sum(entry.is_loss for entry in counted)

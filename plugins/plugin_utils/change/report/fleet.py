@@ -34,6 +34,7 @@ from ..verdict import Verdict, judge
 from .causes import HostEdits
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry
+from .expectations import CheckedExpectation, checked_expectations
 from .node_entries import FleetNodes
 from .refusal import unused_warnings
 from .summary import summarize
@@ -69,6 +70,7 @@ class Fleet:
     idle_warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The number of hosts that ``--limit`` has left out.
     beyond_limit: int = 0
+    expectations: list[CheckedExpectation] = field(default_factory=list)
 
     @property
     def shown_warnings(self) -> dict[str, list[str]]:
@@ -88,10 +90,12 @@ class Fleet:
 
 
 def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
-               shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None) -> Fleet:
+               shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None,
+               has_all_hosts: bool = False) -> Fleet:
     """Read the results ``<results>/<host>/<module>.json`` of all hosts, and judge them. Raises ``ReportError``.
 
     ``shown``: the losses of each host in a pinned plan. ``remarks``: those of a preview; None for a plan.
+    ``has_all_hosts``: neither ``--limit`` nor batches have left out a host.
     """
     fleet = Fleet()
     groups: dict[str, Group] = {}
@@ -113,6 +117,9 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
     fleet.groups = sort_groups(groups.values())
     fleet.verdict = judge(evidence, list(fleet.failed), remarks)
     _add_summary(fleet, alone, evidence, remarks)
+    fleet.expectations = checked_expectations(evidence, fleet.verdict, has_all_hosts and not fleet.failed)
+    of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
+    fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
     return fleet
 
 

@@ -19,6 +19,7 @@ from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
 from ..verdict import Risk
 from .entries import Entry, count_of, counted_as, terminal_lines
+from .expectations import count_expectations
 from .fleet import Fleet
 from .preview import PreviewReport
 from .refusal import advice, verdict_data
@@ -110,6 +111,8 @@ def format_hosts(fleet: Fleet, preview: PreviewReport | None = None) -> str:
 
 
 def _about_hosts(fleet: Fleet, preview: PreviewReport | None) -> Iterator[str]:
+    if fleet.expectations:
+        yield count_expectations(fleet.expectations)
     yield format_summary(fleet, preview, fleet.equal_rules)
     if fleet.beyond_limit:
         yield f"Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
@@ -118,7 +121,10 @@ def _about_hosts(fleet: Fleet, preview: PreviewReport | None) -> Iterator[str]:
 def format_headline(fleet: Fleet, preview: PreviewReport | None = None) -> str:
     """Return the title of a page, which says whether there are losses."""
     answers = {Risk.LOSS: "has losses", Risk.UNKNOWN: "may have losses", Risk.NO_LOSS: "has no losses"}
-    return f"{'The preview' if preview else 'The plan'} {answers[fleet.verdict.risk]}"
+    headline = f"{'The preview' if preview else 'The plan'} {answers[fleet.verdict.risk]}"
+    if open_count := sum(bool(expectation.entries) for expectation in fleet.expectations):
+        headline += f", and {counted_as(open_count, 'expectation is', 'expectations are')} not shown to be met"
+    return headline
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
@@ -156,6 +162,8 @@ def plan_data(fleet: Fleet) -> dict[str, Any]:
     return {"entries": [entry.data() for entry in fleet.entries], "changes": change_data(fleet),
             "hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed,
             "groups": group_data(fleet), "verdict": verdict_data(fleet.verdict),
+            "expectations": [{"text": entry.text, "name": entry.subject, "state": entry.state, "hosts": entry.hosts}
+                             for entry in fleet.expectations],
             "warnings": [{"text": text, "hosts": hosts} for text, hosts in warnings.items()]}
 
 

@@ -70,6 +70,7 @@ def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False)
                 yield Case(host, FAILURE, LOSSES, [*texts, *gaps.get(host, ()), *reasons])
             else:
                 yield _accepted_case(host, group.changed, texts, reasons, fail_on)
+    yield from (expectation.case() for expectation in fleet.expectations)
     yield from error_cases(fleet.failed)
 
 

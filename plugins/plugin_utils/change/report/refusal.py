@@ -48,6 +48,8 @@ def refusal_texts(verdict: Verdict, entries: Iterable[Entry], host: str = "") ->
 
 def refusal(verdict: Verdict, texts: str) -> str:
     """Return the sentence that begins the message of a refusal. ``texts``: what is refused."""
+    if all(harm.broken for harm in verdict.refused):
+        return f"broken expectations are refused: {texts}"
     has_losses = any(LOSSES in harm.refused_by for harm in verdict.refused)
     return f"{'losses' if has_losses else 'effects'} are refused: {texts}"
 
@@ -67,6 +69,8 @@ def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:
         if harm.remark:
             unknown = ", with an unknown effect" if harm.risk == Risk.UNKNOWN else ""
             yield f"{harm.remark.key.title}: {harm.remark.text}{unknown}"
+        elif harm.broken:
+            yield ": ".join(filter(None, [f"expectation {harm.broken.text}", harm.broken.label, harm.broken.reason]))
         elif not harm.reason:
             yield from (change.text for change in harm.connections)
         elif harm.subject and not harm.connections:

@@ -178,7 +178,8 @@ def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entr
         for subject in (*entry.subjects, *entry.services) if entry.is_loss else ():
             shown[subject].update(entry.hosts)
     for harm in verdict.harms:
-        if harm.risk == Risk.LOSS and not harm.remark and not shown[harm.subject].issuperset(harm.hosts):
+        has_own_entry = harm.remark or harm.broken
+        if harm.risk == Risk.LOSS and not has_own_entry and not shown[harm.subject].issuperset(harm.hosts):
             yield Entry(EntryKind.UNKNOWN, harm.subject, harm.hosts, is_loss=True, subjects=[harm.subject],
                         effects=[EffectLine(first_of(harm_texts([harm]), "; "), True)])
 

@@ -49,8 +49,10 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     """
     results, folder = results_folder(arguments["results_dir"] or ""), arguments["snapshot"].get("preview")
     remarks = read_remarks(folder, results, arguments["hosts"]) if folder else {}
-    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks if folder else None)
-    fleet.beyond_limit = arguments["snapshot"].get("beyond_limit", 0)
+    beyond_limit = arguments["snapshot"].get("beyond_limit", 0)
+    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks if folder else None,
+                       has_all_hosts=not beyond_limit)
+    fleet.beyond_limit = beyond_limit
     preview = PreviewReport(folder, remarks, fleet) if folder else None
     if not preview and arguments["snapshot"].get("calico"):
         _warn_about_calico(fleet, variables)
@@ -78,6 +80,7 @@ def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]
     They do not replace the files of the playbook plan, which apply may still need.
     """
     paths = _write_plan(fleet, folder, name, snapshot)
+    write_junit(folder, name, plan_cases(fleet, ()), _about_plan(fleet, snapshot, None))
     if fleet.failed or not fleet.changed_hosts:
         return page_line(paths)
     pin = shlex.quote(os.path.relpath(paths["plan_json"]))

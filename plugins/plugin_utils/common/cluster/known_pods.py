@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from ipaddress import ip_address
@@ -31,6 +31,8 @@ class PodAddresses(NamedTuple):
     nodes: dict[str, str]
     #: Whether no pod has another address.
     are_all: bool
+    #: The addresses of each running Pod, by NAMESPACE/NAME.
+    by_name: Mapping[str, Sequence[str]] = {}
 
     def lacks(self, address: str) -> bool:
         """Return whether the objects show that no pod has an address."""
@@ -67,7 +69,9 @@ class KnownPods:
         for text, node in self._address_texts():
             with suppress(ValueError):
                 nodes[str(ip_address(str(text).partition("/")[0]))] = str(node or "")
-        return PodAddresses(nodes, self.are_all)
+        by_name = {f"{_namespace(pod)}/{value_at(pod, 'metadata', 'name')}": _running_addresses(pod)
+                   for pod in self._of_kind("Pod")}
+        return PodAddresses(nodes, self.are_all, by_name)
 
     def _address_texts(self) -> Iterator[tuple[object, object]]:
         for item in self._of_kind("EndpointSlice"):
@@ -77,10 +81,9 @@ class KnownPods:
             spec = mapping_in(item, "spec")
             yield from ((network, spec.get("node")) for network in _list(spec.get("ipNetworks")))
         for pod in self._of_kind("Pod"):
-            spec, status = mapping_in(pod, "spec"), mapping_in(pod, "status")
-            if not spec.get("hostNetwork") and status.get("phase") not in ("Succeeded", "Failed"):
-                yield status.get("podIP"), spec.get("nodeName")
-                yield from ((entry.get("ip"), spec.get("nodeName")) for entry in mappings_among(status.get("podIPs")))
+            spec = mapping_in(pod, "spec")
+            if not spec.get("hostNetwork"):
+                yield from ((address, spec.get("nodeName")) for address in _running_addresses(pod))
 
     def _of_kind(self, kind: str) -> Iterator[dict[str, Any]]:
         return (item for item in self._items if isinstance(item, dict) and item.get("kind") == kind)
@@ -100,6 +103,14 @@ class KnownPods:
     def _namespaces_with_endpoints(self) -> set[str]:
         return {_namespace(item) for item in self._of_kind("EndpointSlice")
                 if item.get("endpoints") and value_at(item, "metadata", "labels", _MANAGED_BY) == _SLICE_CONTROLLER}
+
+
+def _running_addresses(pod: dict[str, Any]) -> list[str]:
+    status = mapping_in(pod, "status")
+    if status.get("phase") in ("Succeeded", "Failed"):
+        return []
+    texts = [status.get("podIP"), *(entry.get("ip") for entry in mappings_among(status.get("podIPs")))]
+    return list(dict.fromkeys(text for text in texts if text and isinstance(text, str)))
 
 
 def _namespace(item: dict[str, Any]) -> str:

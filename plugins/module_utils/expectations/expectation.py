@@ -1,0 +1,170 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""One entry of ``node_expect``: connections that must work, or must not."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from ipaddress import ip_address
+from typing import Any, NamedTuple
+
+from ..cluster.fields import is_name
+from ..messages import short_repr
+from ..netfilter.model import FAMILIES
+
+PODS, NODES, OUTSIDE = "pods", "nodes", "outside"
+CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP = "cluster_ip", "node_port", "load_balancer", "external_ip"
+_FRONTENDS = (CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP)
+_KINDS = {"service": "Service", "svc": "Service", "pod": "Pod"}
+_target = re.compile(r"(?:\[([^\]]+)\]|([^:]+))(?::([^:]+))?").fullmatch
+_numbered_port = re.compile(r"([0-9]{1,5})(?:/(tcp|udp|sctp))?").fullmatch
+
+
+def as_address(text: object) -> str:
+    """Return an address in its canonical form; an empty text for anything else."""
+    try:
+        return "" if "%" in str(text) else str(ip_address(str(text)))
+    except ValueError:
+        return ""
+
+
+class ExpectedTarget(NamedTuple):
+    """The parts of the key ``to``. Without ``address`` and ``name``, it is the outside."""
+
+    address: str = ""
+    #: NAMESPACE/NAME of a Service, or else of a pod. ``kind`` can select one of them.
+    name: str = ""
+    kind: str = ""
+    port_name: str = ""
+    port: int = 0
+    protocol: str = ""
+
+    @classmethod
+    def of(cls, text: str) -> ExpectedTarget | None:
+        """Return the parts of a text; None if it is invalid."""
+        match = _target(text)
+        if not match:
+            return None
+        host, port = match[1] or match[2], (match[3] or "").lower()
+        target = cls(port_name=port)
+        if numbered := _numbered_port(port):
+            target = cls(port=int(numbered[1]), protocol=numbered[2] or "")
+            if not 0 < target.port < 65536:
+                return None
+        return target._at(host)
+
+    def _at(self, host: str) -> ExpectedTarget | None:
+        if host == OUTSIDE:
+            return None if self.port_name else self
+        if address := as_address(host):
+            return self._replace(address=address) if self.port else None
+        if self.port_name and not is_name(self.port_name):
+            return None
+        prefix, _slash, name = host.partition("/")
+        if prefix in _KINDS and _is_object(name):
+            return self._replace(name=name, kind=_KINDS[prefix])
+        return self._replace(name=host) if _is_object(host) else None
+
+    def selects(self, name: str, port: int, protocol: str) -> bool:
+        """Return whether this port of a Service is meant."""
+        return self.port_name in ("", name) and self.port in (0, port) and self.protocol in ("", protocol)
+
+
+class Expectation(NamedTuple):
+    """A valid entry. docs/expectations.md describes the keys."""
+
+    source: str
+    to: str
+    via: Sequence[str] = ()
+    frontend: str = ""
+    family: str = ""
+    works: bool = True
+    masqueraded: bool | None = None
+    reaches: str = ""
+    name: str = ""
+
+    @property
+    def target(self) -> ExpectedTarget:
+        """The parts of ``to``."""
+        return ExpectedTarget.of(self.to) or ExpectedTarget()
+
+    @property
+    def subject(self) -> str:
+        """The name by which users accept that a run breaks it."""
+        return "expect:" + (self.name or re.sub(r"[\[\]]", "", f"{self.source}-to-{self.to}"))
+
+    @property
+    def text(self) -> str:
+        """The whole entry for people. Different entries have different texts, and a plan pins them."""
+        title = f"{self.name}: " if self.name else ""
+        via = f" via {' '.join(self.via)}" if self.via else ""
+        details = {"frontend": self.frontend, "family": self.family, "reaches": self.reaches}
+        if self.masqueraded is not None:
+            details["masqueraded"] = json.dumps(self.masqueraded)
+        if not self.works:
+            details["works"] = "false"
+        return ", ".join([f"{title}{self.source} to {self.to}{via}",
+                          *(f"{key}: {value}" for key, value in details.items() if value)])
+
+
+def _is_object(text: str) -> bool:
+    parts = text.split("/")
+    return len(parts) == 2 and all(map(is_name, parts)) and not as_address(parts[0])
+
+
+def _is_source(text: str) -> bool:
+    is_node = is_name(text) and not text.replace(".", "").isdecimal()
+    return is_node or _is_object(text) or bool(as_address(text))
+
+
+#: The check of each key that has a text, and what completes "... is not".
+_TEXTS: dict[str, tuple[Any, str]] = {
+    "from": (_is_source, "pods, nodes, outside, NAMESPACE/POD, a node or a single address"),
+    "to": (ExpectedTarget.of, "outside, outside:PORT, NAMESPACE/NAME, NAMESPACE/NAME:PORT, ADDRESS:PORT or "
+                              "[IPV6-ADDRESS]:PORT"),
+    "via": (re.compile(r"[\w.:-]{1,253}").fullmatch, "the name of a host or a group"),
+    "frontend": (_FRONTENDS.__contains__, f"one of {', '.join(_FRONTENDS)}"),
+    "family": (FAMILIES.__contains__, "ipv4 or ipv6"),
+    "reaches": (lambda text: _is_object(text) or as_address(text), "NAMESPACE/POD or an address"),
+    "name": (re.compile(r"[\w./-]{1,63}").fullmatch, "a name of up to 63 letters, digits and the characters ./_-")}
+_SWITCHES = ("works", "masqueraded")
+
+
+def read_expectation(place: str, entry: object) -> Expectation:
+    """Return an entry. Raises ``ValueError``. ``place``: what messages call it, such as ``node_expect[0]``."""
+    if not isinstance(entry, Mapping) or not {"from", "to"} <= entry.keys():
+        raise ValueError(f"{place}: {short_repr(entry)} is not a dictionary with the keys from and to")
+    values = {key: _checked(place, key, value) for key, value in entry.items()}
+    expectation = Expectation(values.pop("from"), **values)
+    if problem := _contradiction(expectation):
+        raise ValueError(f"{place}: {expectation.text}: {problem}")
+    return expectation
+
+
+def _checked(place: str, key: str, value: Any) -> Any:
+    if key in _SWITCHES:
+        if not isinstance(value, bool):
+            raise ValueError(f"{place}.{key}: {short_repr(value)} is neither true nor false")
+        return value
+    if key not in _TEXTS:
+        raise ValueError(f"{place}: {short_repr(key)} is not one of the keys {', '.join([*_TEXTS, *_SWITCHES])}")
+    is_valid, description = _TEXTS[key]
+    texts = value if key == "via" and isinstance(value, list) and value else [value]
+    for text in texts:
+        if not isinstance(text, str) or not is_valid(text):
+            raise ValueError(f"{place}.{key}: {short_repr(text)} is not {description}")
+    return tuple(map(str, texts)) if key == "via" else as_address(value) or str(value)
+
+
+def _contradiction(expectation: Expectation) -> str:
+    target = expectation.target
+    if not expectation.works and (expectation.reaches or expectation.masqueraded is not None):
+        return "a connection that must not work can have neither reaches nor masqueraded"
+    if expectation.frontend and (not target.name or target.kind == "Pod"):
+        return "frontend needs the name of a Service in the key to"
+    if expectation.source == OUTSIDE and not (target.name or target.address):
+        return "such a connection passes no node"
+    return ""

@@ -1,0 +1,115 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the summary, JUnit and plan.json say about each expectation, for all hosts together."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ....module_utils.expectations.results import ExpectationResult, Grade
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.junit import FAILURE, SKIPPED, Case
+from ...common.report.values import first_of
+from ..evidence import HostEvidence
+from ..verdict import Ruling, Verdict
+from .entries import EffectLine, Entry, EntryKind, counted_as
+
+_STATES = {EntryKind.BROKEN: "broken", EntryKind.UNMET: "unmet", EntryKind.UNCHECKED: "unknown"}
+_MET = "met"
+_COUNTED = {_MET: "met", "broken": "broken by this run", "unmet": "not met before either", "unknown": "unknown"}
+_MOST_LINES = 4
+#: Results, each with its host.
+_Results = Sequence[tuple[str, ExpectationResult]]
+
+
+class CheckedExpectation(NamedTuple):
+    """One entry of ``node_expect``."""
+
+    text: str
+    subject: str
+    #: The hosts that its connections pass.
+    hosts: Sequence[str]
+    #: Its items in the summary, the worst first. It has none if it is met.
+    entries: Sequence[Entry]
+
+    @property
+    def state(self) -> str:
+        """One of met, broken, unmet and unknown."""
+        return _STATES[self.entries[0].kind] if self.entries else _MET
+
+    def case(self) -> Case:
+        """Return its JUnit case."""
+        outcome = SKIPPED if self.entries else ""
+        if any(entry.is_red and not entry.is_accepted for entry in self.entries):
+            outcome = FAILURE
+        return Case(f"expectation {self.text}", outcome, self.state,
+                    [text for entry in self.entries for text in entry.texts])
+
+
+def checked_expectations(hosts: Mapping[str, HostEvidence], verdict: Verdict,
+                         has_all_hosts: bool) -> list[CheckedExpectation]:
+    """Return each expectation that a host has. ``has_all_hosts``: False if the run has not read some hosts."""
+    by_entry: dict[tuple[str, str], list[tuple[str, ExpectationResult]]] = {}
+    for host, evidence in hosts.items():
+        for result in evidence.expectations:
+            results = by_entry.setdefault((result.text, result.subject), [])
+            if result.grade is not None and result.released_address not in verdict.taken_over:
+                results.append((host, result))
+    return [CheckedExpectation(text, subject, _hosts(results),
+                               list(_entries(results, verdict)) if results else [_without_host(text, has_all_hosts)])
+            for (text, subject), results in by_entry.items()]
+
+
+def count_expectations(expectations: Sequence[CheckedExpectation]) -> str:
+    """Return a text such as ``3 expectations: 2 met, 1 unknown``; empty without any."""
+    states = Counter(expectation.state for expectation in expectations)
+    parts = ", ".join(f"{states[state]} {words}" for state, words in _COUNTED.items() if states[state])
+    return f"{counted_as(len(expectations), 'expectation', 'expectations')}: {parts}" if parts else ""
+
+
+def _without_host(text: str, has_all_hosts: bool) -> Entry:
+    kind, reason = EntryKind.UNCHECKED, "it applies to none of the hosts that were read"
+    if has_all_hosts:
+        kind, reason = EntryKind.UNMET, "it applies to no host: none has its source or destination, or via selects none"
+    return Entry(kind, f"expectation {text}", (), effects=[EffectLine(reason)], shows_hosts=False)
+
+
+def _entries(results: _Results, verdict: Verdict) -> Iterator[Entry]:
+    refused = {(host, harm.broken) for harm in verdict.harms if harm.ruling == Ruling.REFUSED for host in harm.hosts}
+    for kind in _STATES:
+        if own := [(host, result) for host, result in results if _kind(result) == kind]:
+            first, is_broken = own[0][1], kind == EntryKind.BROKEN
+            yield Entry(kind, f"expectation {first.text}", _hosts(own), effects=_lines(own, is_broken),
+                        is_loss=is_broken, names=[first.subject], subjects=[first.subject],
+                        is_accepted=is_broken and refused.isdisjoint(own))
+
+
+def _kind(result: ExpectationResult) -> EntryKind | None:
+    if result.is_broken:
+        return EntryKind.BROKEN
+    if result.grade == Grade.MET:
+        return None
+    return EntryKind.UNCHECKED if result.grade == Grade.UNKNOWN else EntryKind.UNMET
+
+
+def _lines(results: _Results, is_broken: bool) -> list[EffectLine]:
+    """Return a line for each reason, with its connections, and with its hosts unless all have it."""
+    by_reason = defaultdict(list)
+    for host, result in results:
+        by_reason[result.reason].append((host, result))
+    lines = []
+    for reason, own in by_reason.items():
+        labels = list(dict.fromkeys(result.label for _host, result in own if result.label))
+        where = f" on {compact_hosts(_hosts(own))}" if _hosts(own) != _hosts(results) else ""
+        head = f"{first_of(labels)}{where}".strip()
+        lines.append(EffectLine(f"{head}: {reason}" if head else reason, is_broken, labels))
+    if len(lines) > _MOST_LINES + 1:
+        lines[_MOST_LINES:] = [EffectLine(f"and {len(lines) - _MOST_LINES} more reasons", is_broken)]
+    return lines
+
+
+def _hosts(results: _Results) -> list[str]:
+    return list(dict.fromkeys(host for host, _result in results))

@@ -1,0 +1,46 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Invalid expectations are refused with their place, and real addresses of pods outrank ``podCIDRs``."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.layout import ClusterLayout
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expect_variables import read_expectations
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
+
+ENTRY = {"from": "pods", "to": "shop/web"}
+
+
+@pytest.mark.parametrize(("changes", "message"), [
+    ({"from": "10.0.0.0/8"}, ".from: '10.0.0.0/8' is not"), ({"from": "10.0.0.256"}, ".from: '10.0.0.256' is not"),
+    ({"to": "10.0.0.1"}, ".to: '10.0.0.1' is not"), ({"to": "10.0.0.1:0"}, ".to:"), ({"to": "a.example:80"}, ".to:"),
+    ({"to": "fd00::1:80"}, ".to:"), ({"to": None}, ".to:"), ({"works": None}, ".works:"), ({"via": []}, ".via:"),
+    ({"masquerade": True}, ": 'masquerade' is not one of the keys"), ({"name": "{{ x }}"}, ".name:"),
+    ({"works": False, "reaches": "a/b"}, ": pods to shop/web, reaches: a/b, works: false: a connection that must not"),
+    ({"to": "outside", "frontend": "node_port"}, ": pods to outside, frontend: node_port: frontend needs")])
+def test_an_invalid_entry_is_named(changes, message):
+    variables = {"node_expect__edge": [ENTRY, {**ENTRY, **changes}]}
+    with pytest.raises(ValueError, match=re.escape(f"node_expect__edge[1]{message}")):
+        read_expectations(variables, variables.get)
+
+
+@pytest.mark.parametrize("value", [None, "", ENTRY, [ENTRY] * 501], ids=["null", "text", "entry", "long"])
+def test_an_invalid_list_is_refused(value):
+    with pytest.raises(ValueError, match=r"^node_expect__edge: "):
+        read_expectations(["node_expect__edge"], {"node_expect__edge": value}.get)
+
+
+def test_a_misspelled_list_is_noticed():
+    names = dict.fromkeys(["node_expects", "node_expect_edge", "node_expect__edge", "node_exporter"], ())
+    assert dict(misspelled(names)) == {"node_expects": "node_expect", "node_expect_edge": "node_expect__edge"}
+
+
+@pytest.mark.parametrize(("pod", "expected"), [("10.244.1.5", ["10.244.2.0/24"]), ("172.16.0.5", [])])
+def test_pod_cidrs_count_only_if_the_real_pods_use_them(pod, expected):
+    layout = ClusterLayout([{"kind": "Node", "metadata": {"name": f"node{number}"},
+                             "spec": {"podCIDR": f"10.244.{number}.0/24"}} for number in (1, 2)], {pod: "node1"})
+    assert (layout.pods_on("node1"), layout.pods_on("node2")) == ([pod], expected)
