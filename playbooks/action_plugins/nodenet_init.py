@@ -33,7 +33,8 @@ class ActionModule(ActionBase):
         check_playbook_values(variables)
         try:
             additions = find_additions(Path(self._task.args["dest"]), resolve(variables, "nodenet_ci"),
-                                       job_variables(variables), Path(C.CONFIG_FILE) if C.CONFIG_FILE else None)
+                                       job_variables(variables), Path(C.CONFIG_FILE) if C.CONFIG_FILE else None,
+                                       resolve(variables, "nodenet_inventories"))
             if not self._task.check_mode:
                 additions.write()
         except (ValueError, OSError) as error:

@@ -4,6 +4,6 @@
   hosts: "{{ groups | metal.nodenet.node_hosts('localhost') }}"
   gather_facts: false
   tasks:
-    - name: Run metal.nodenet.apply on the containers
+    - name: Write the rules of the containers
       nodenet_molecule:
         step: converge

@@ -26,6 +26,18 @@ echo for the test >../test-password; echo other >../other-password
 ansible-vault encrypt --vault-password-file ../test-password cluster.json
 ansible-vault encrypt_string --vault-password-file ../other-password -n ansible_become_password x >>group_vars/all.yml
 """
+EXPECTATIONS = [{"from": "pods", "to": "outside", "masqueraded": True},
+                {"name": "logs", "from": "10.244.2.11", "to": "10.50.0.10:514/udp"},
+                {"from": "outside", "to": "default/ranges", "frontend": "load_balancer", "works": False}]
+#: A playbook with a firewall that drops one of these connections. Its connection must not be used.
+OWN_PLAYBOOK = {
+    "site.yml": [{"hosts": "nodes", "vars": {"ansible_connection": "ssh"}, "tasks": [{"ansible.builtin.fail": None}],
+                  "roles": ["metal.nodenet.node", {"role": "firewall", "tags": ["firewall"]}]}],
+    "ansible.cfg": "[defaults]\nroles_path = own\nfilter_plugins = own/filters\n",
+    "own/filters/ports.py": "class FilterModule:\n    def filters(self):\n        return {'port': {'logs': 514}.get}\n",
+    "own/firewall/tasks/main.yml": [{"command": "iptables -I FORWARD -p udp --dport {{ 'logs' | port }} -j DROP"}],
+    "molecule/nodenet/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "playbook": "site.yml",
+                                      "tags": ["nodenet", "firewall"]}}
 
 
 def blocks(language):
@@ -46,7 +58,7 @@ def inventory(production):
                                "ansible_python_interpreter": "/opt/bin/python"},
         "group_vars/nodes.yml": {
             "nodenet_cluster_api": {"kubeconfig": "kubeconfig"}, "nodenet_current_endpoints": True,
-            "nodenet_strict": True,
+            "nodenet_strict": True, "node_expect": EXPECTATIONS,
             "nodenet_probes": [{"name": "API", "from": "controller",
                                 "tcp": {"host": "127.0.0.1", "port": production.port}}],
             "node_name": "{{ inventory_hostname }}", "node_calico_nat": True, "node_persistence": False,
@@ -103,7 +115,7 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         for host in ("node-1", "second"):
             assert f"Tested on {host}" in output
         for kind in ("cluster IP from a pod", "node port", "external IP", "load-balancer IP", "masquerading",
-                     "floating IP", "blocked range"):
+                     "floating IP", "blocked range", "expectation"):
             assert re.search(rf"\d+ × {kind}: ", output), kind
         assert "hosts with the same variables: control-1" in output
         checks = sum(map(int, re.findall(r"Tested on \S+: (\d+) checks", output)))
@@ -115,15 +127,16 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         try:
             shell("molecule create -s nodenet")
             # Now control-1 has variables that no other host has, so converge must add its container.
-            write_files(repository, {"host_vars/node-1.yml": variable})
+            write_files(repository, {"host_vars/node-1.yml": variable, **OWN_PLAYBOOK})
             output = shell(retry, succeeds=False)
             assert "nat-cali-nat-outgoing" in shell(ALL_RULES)
         finally:
             shell(destroy)
         assert failure in output
-        assert len(re.findall("(?m)^FAILED on", output)) == 1
+        assert len(re.findall("(?m)^FAILED on", output)) == 2
         assert "Tested on control-1" in output
-        assert junit_cases(repository, "failure") == ["node-1: default/web: external IP, tcp 198.51.100.80 80"]
+        assert junit_cases(repository, "failure") == ["node-1: default/web: external IP, tcp 198.51.100.80 80",
+                                                      "second: expect:logs: expectation, udp 10.50.0.10 514"]
         assert not production.was_contacted()
 
 

@@ -4,6 +4,7 @@
 name: nodenet-preview
 "on":
   pull_request:
+  merge_group:
 permissions:
   contents: read
 jobs:
@@ -25,6 +26,7 @@ jobs:
       - name: Preview the manifests
         env:
           ANSIBLE_INVENTORY: "inventory.yml"
+          NODENET_QUEUE_BASE: ${{ github.event.merge_group.base_ref }}
           NODENET_VARIABLES: "{}"
           # Prints the manifests, if they need rendering. It runs in each directory of nodenet_proposed.
           NODENET_COMMAND: ""
@@ -39,6 +41,7 @@ jobs:
           rm -rf .nodenet-job nodenet-preview/plan.*
           mkdir .nodenet-job
           target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
+          case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
           if [ -n "$target" ]; then
             if ! base=$(git merge-base HEAD "refs/remotes/origin/$target"); then
               echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2

@@ -4,6 +4,7 @@
 name: nodenet
 "on":
   pull_request:
+  merge_group:
   push:
     branches: [main, master]
   workflow_dispatch:
@@ -35,7 +36,8 @@ jobs:
             printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
             export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
           fi
-          sudo --preserve-env=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE env "PATH=$PATH" \
+          image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
+          sudo --preserve-env="ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE,$image" env "PATH=$PATH" \
             molecule test -s nodenet --no-command-borders
       - name: Publish the test results
         if: always()
@@ -55,7 +57,7 @@ jobs:
     runs-on:
       group: nodenet-cluster
     environment: nodenet-cluster
-    concurrency: nodenet-cluster
+    # It has no concurrency group: GitHub cancels a waiting job of a group, and no job would judge that push.
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5

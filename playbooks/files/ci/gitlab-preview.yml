@@ -33,6 +33,7 @@ nodenet-preview:
       rm -rf .nodenet-job nodenet-preview/plan.*
       mkdir .nodenet-job
       target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
+      case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
       if [ -n "$target" ]; then
         if ! base=$(git merge-base HEAD "refs/remotes/origin/$target"); then
           echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2

@@ -25,7 +25,8 @@ nodenet-molecule:
         printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
         export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
       fi
-      sudo --preserve-env=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE env "PATH=$PATH" \
+      image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
+      sudo --preserve-env="ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE,$image" env "PATH=$PATH" \
         molecule test -s nodenet --no-command-borders
   artifacts:
     when: always

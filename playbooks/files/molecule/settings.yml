@@ -3,6 +3,10 @@
 inventory: inventory.yml
 cluster: cluster.json
 
+# Your own playbook instead of metal.nodenet.apply, so that its other roles count, too.
+# playbook: site.yml
+# tags: [nodenet, firewall]
+
 # The hosts that get a container. By default, the scenario chooses max_hosts of them.
 # hosts: [node-1, node-2]
 # max_hosts: 2

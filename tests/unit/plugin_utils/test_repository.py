@@ -163,3 +163,18 @@ def test_bad_input_is_refused(top, ci, files, message):
     write_files(top, files)
     with pytest.raises(RepositoryError, match=message):
         find_additions(top, ci)
+
+
+def test_the_inventory_comes_from_ansible_cfg(tmp_path):
+    (tmp_path / "ansible.cfg").write_text("[defaults]\ninventory = ./hosts/a.ini, hosts/b\n")
+    additions = find_additions(tmp_path, "github", ansible_cfg=tmp_path / "ansible.cfg")
+    assert additions.read_yaml("molecule/nodenet/settings.yml")["inventory"] == ["hosts/a.ini", "hosts/b"]
+
+
+def test_each_inventory_gets_a_scenario_that_ci_runs_also_in_a_merge_queue(tmp_path):
+    additions = find_additions(tmp_path, "github", inventories=["sites/prod/hosts.yml", "sites/test/hosts.ini"])
+    assert additions.read_yaml("molecule/nodenet-test/settings.yml") == {"inventory": ["sites/test/hosts.ini"],
+                                                                         "cluster": "cluster-test.json"}
+    workflow = additions.read_yaml(".github/workflows/nodenet.yml")
+    assert "test -s nodenet-prod -s nodenet-test " in str(workflow) and "NODENET_BASE_IMAGE" in str(workflow)
+    assert "merge_group" in workflow["on"] and "concurrency" not in workflow["jobs"]["plan"]

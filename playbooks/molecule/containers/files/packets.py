@@ -25,6 +25,8 @@ and the expected result:
       balanced          true: the servers reply equally often, except for random variation
       client_addresses  the client addresses that the servers see, all of them and no others
       client_ports      [LOWEST, HIGHEST]: the range of the client ports that the servers see
+      masqueraded       whether the servers see another address than "source"
+    no_reply_from       names of servers, none of which replies. Any error is right
     refused             true: all connections are refused, by a closed port or a REJECT rule
     rejected            true: like refused, or a firewall replies that the destination is prohibited
     dropped             true: no reply and no ICMP error
@@ -219,7 +221,9 @@ def send_requests(check: Check) -> Result:
 
 def is_expected(check: Check, result: Result) -> bool:
     if "replies_from" in check:
-        return not result.errors and are_expected_replies(check, result)
+        return not result.errors and are_expected_replies(check, result) and has_expected_source(check, result)
+    if "no_reply_from" in check:
+        return result.servers.keys().isdisjoint(check["no_reply_from"])
     if result.servers:
         return False
     errors = set(result.errors)
@@ -253,6 +257,12 @@ def are_expected_replies(check: Check, result: Result) -> bool:
         if not all(lowest <= port <= highest for port in result.ports):
             return False
     return not check.get("balanced") or is_balanced(result.servers)
+
+
+def has_expected_source(check: Check, result: Result) -> bool:
+    if "masqueraded" not in check:
+        return True
+    return all((address != check["source"]) == check["masqueraded"] for address in result.addresses)
 
 
 def is_balanced(servers: Counter[str]) -> bool:

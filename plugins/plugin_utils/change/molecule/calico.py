@@ -18,6 +18,8 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.messages import short_repr
+from ....module_utils.netfilter.model import FAMILIES
+from ..exported_pods import pool_networks_in
 from .checks import Checks
 from .export import Export, Item, family, plain, value
 from .network import CLIENT, GATEWAY, PORT, Network, is_in
@@ -61,7 +63,7 @@ class CalicoChecks:
         """Add all checks, and note the features that are switched off."""
         for feature, switch, subjects, add in (
                 ("masquerading", "calico_nat_masq", list(self.pools()), self._masquerading),
-                ("floating IPs", "calico_nat_floating_ip", list(self._floating_ips()), self._floating_ip),
+                ("floating IPs", "calico_nat_floating_ip", list(self.floating_ips()), self._floating_ip),
                 ("blocked ranges", "calico_nat_service_loop_block", self._ranges(), self._blocked_range)):
             reason = self._switched_off(switch) or ("" if subjects else "neither the export nor a variable has any")
             if reason:
@@ -72,6 +74,18 @@ class CalicoChecks:
                     checks.left_out["IPv6 of Calico, because ipv6Support is false"].add(subject)
                 else:
                     add(subject, network, checks)
+
+    def add_contradictions(self, checks: Checks) -> None:
+        """Add the failures that the export shows without a packet."""
+        node, pods = self._node, self._export.placed_pods
+        if not self._switched_off("calico_nat_masq") and node.switch("calico_nat_masq_exclusive", True):
+            pools = pool_networks_in(_objects(node.variables.get("calico_nat_masq_pools"))) or pods.pools
+            for text in pods.outside_of_pools(node.name, pools, FAMILIES):
+                checks.fail(node, "pools", node.host, text)
+        if not self._switched_off("calico_nat_floating_ip"):
+            for mapping in node.variables.get("calico_nat_floating_ip_mappings", ()):
+                for text in pods.on_other_nodes(node.name, [mapping]):
+                    checks.fail(node, "floating IP", plain(mapping["external"]), text)
 
     def _option(self, variable: str, felix_field: str) -> Any:
         return self._node.variables.get(variable, self._felix.get(felix_field))
@@ -109,7 +123,7 @@ class CalicoChecks:
                    f"tcp {outside} {PORT}",
                    {"source": source, "replies_from": [f"{outside} {PORT}"], "client_addresses": [seen]})
 
-    def _floating_ips(self) -> dict[str, str]:
+    def floating_ips(self) -> dict[str, str]:
         """Return the address of the pod for each floating IP on this node."""
         variables = self._node.variables
         pairs = [(entry["external"], entry["internal"])
@@ -121,14 +135,15 @@ class CalicoChecks:
         return {plain(external): plain(internal) for external, internal in pairs}
 
     def _floating_ip(self, external: str, network: Network, checks: Checks) -> None:
-        node, internal = self._node, self._floating_ips()[external]
+        node, internal = self._node, self.floating_ips()[external]
         # The scenario would create a pod with any address, and so hide a typo.
         if (reason := self._why_no_pod_has(internal)) and not checks.settings.skips(external):
             raise ScenarioError(f"{node.host}: the floating IP {external} leads to {internal}, but {reason}. Correct "
                                 f"the address, renew the export, or add {external} to the setting skip")
-        network.add_endpoint(internal, PORT, node.name)
+        network.add_endpoint(internal, PORT, self._export.layout.node_by_pod.get(internal, node.name))
         if network.places[internal][0] != node.name:
-            checks.left_out["floating IPs on nodes that do not have their pod"].add(f"{external} on {node.host}")
+            if self._export.layout.node_by_pod.get(internal, node.name) == node.name:
+                checks.fail(node, "floating IP", external, f"{internal} is also used on another node")
             return
         source = network.outside_client(family(external))
         for protocol in ("tcp", "udp"):

@@ -39,6 +39,16 @@ class Checks:
     settings: Settings
     all: list[Check] = field(default_factory=list)
     left_out: dict[str, set[str]] = field(default_factory=lambda: defaultdict(set))
+    #: The checks that fail without a packet, each with the reason.
+    failed: list[tuple[Check, str]] = field(default_factory=list)
+
+    def fail(self, node: Node, kind: str, subject: str, reason: str) -> None:
+        """Add a check that the export has decided, unless the user skips it."""
+        check = Check(node.host, kind, subject, f"{subject}: {kind}", "", {})
+        if self.settings.skips(subject) or self.settings.skips(check.name):
+            self.left_out["by the setting skip"].add(check.name)
+        else:
+            self.failed.append((check, reason))
 
     def add(self, node: Node, kind: str, subject: str, sender: tuple[str, str], to: str,
             request: dict[str, Any]) -> None:
@@ -47,6 +57,6 @@ class Checks:
         if self.settings.skips(subject) or self.settings.skips(name):
             self.left_out["by the setting skip"].add(subject if self.settings.skips(subject) else name)
             return
-        waits = {} if request.get("dropped") or request.get("blocked") else {"timeout": _TIMEOUT}
+        waits = {} if request.keys() & {"dropped", "blocked", "no_reply_from"} else {"timeout": _TIMEOUT}
         self.all.append(Check(node.host, kind, subject, name, sender[0], {"from": "/".join(sender), "to": to,
                                                                           **waits, **request}))

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -13,13 +14,16 @@ from typing import Any
 
 from ansible.constants import LOCALHOST
 
+from ....module_utils.expectations.layout import is_within, valid_networks
+from .expected import NodeExpectations
 from .export import Export, value, varied
-from .nodes import Node, find_nodes
+from .nodes import Node
 from .settings import Settings
 from .variables import DESCRIBING
 
 #: The number of hosts without the setting max_hosts.
 _FEWEST, _MOST = 2, 6
+_networks = re.compile(r"[0-9a-fA-F.:]{2,45}/[0-9]{1,3}").findall
 #: The name and the value of each variable that differs between hosts. An unset variable has an empty text.
 _Variant = frozenset[tuple[str, str]]
 
@@ -35,10 +39,11 @@ class HostChoice:
     untested: dict[str, str] = field(default_factory=dict)
 
 
-def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> HostChoice:
-    """Return the choice. ``hosts`` has the variables of each host. Raises ``ScenarioError``."""
-    nodes = find_nodes(export, hosts, settings)
-    variants = _variants(nodes)
+def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings,
+                 expected: Mapping[str, NodeExpectations]) -> HostChoice:
+    """Return the choice. ``hosts`` has the variables of each host, and ``expected`` those with a Node."""
+    nodes = [own.node for own in expected.values()]
+    variants = _variants(export, nodes)
     if settings.hosts:
         chosen = [node for node in nodes if node.host in settings.hosts]
     else:
@@ -48,6 +53,8 @@ def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
         candidates = varied(busiest_first, lambda node: tuple(node.variables.get("group_names", ())))
         needed = len({variants[node.host] for node in candidates})
         chosen = _most_different(candidates, variants, settings.max_hosts or min(max(needed, _FEWEST), _MOST))
+        if not settings.max_hosts:
+            chosen = _with_all_expectations(chosen, expected)
 
     choice = HostChoice(sorted(chosen, key=lambda node: node.host))
     tested = [node.host for node in choice.nodes]
@@ -58,8 +65,7 @@ def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
         elif not by_host[host].gets_rules:
             choice.untested[host] = "no rules, because of node_kube_nat or node_state"
         else:
-            nearest = min(tested, key={other: len(variants[host] - variants[other]) for other in tested}.__getitem__)
-            names = sorted(name for name, _text in variants[host] - variants[nearest])
+            nearest, names = _nearest(host, tested, variants)
             if names:
                 choice.untested[host] = (f"different from {nearest} in {', '.join(names)}, and left out by "
                                          f"{'the setting hosts' if settings.hosts else 'max_hosts'}")
@@ -68,15 +74,32 @@ def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
     return choice
 
 
-def _variants(nodes: Sequence[Node]) -> dict[str, _Variant]:
+def _nearest(host: str, tested: Sequence[str], variants: Mapping[str, _Variant]) -> tuple[str, list[str]]:
+    """Return the tested host that differs least from another one, and what differs."""
+    nearest = min(tested, key=lambda other: len(variants[host] - variants[other]))
+    names = sorted(name for name, _text in variants[host] - variants[nearest])
+    return nearest, [name for name in names if name.partition("the effect of ")[2] not in names]
+
+
+def _with_all_expectations(chosen: Sequence[Node], expected: Mapping[str, NodeExpectations]) -> list[Node]:
+    """Add a host for each expectation whose connections pass none of the chosen ones."""
+    nodes, sent = list(chosen), {entry for node in chosen for entry in expected[node.host].connections}
+    for own in expected.values():
+        if own.connections.keys() - sent:
+            nodes.append(own.node)
+            sent.update(own.connections)
+    return nodes
+
+
+def _variants(export: Export, nodes: Sequence[Node]) -> dict[str, _Variant]:
     """Return the variant of each host."""
-    texts = {node.host: _comparable(node) for node in nodes}
+    texts = {node.host: _comparable(export, node) for node in nodes}
     names = {name for of_host in texts.values() for name in of_host}
     differing = [name for name in names if len({of_host.get(name) for of_host in texts.values()}) > 1]
     return {host: frozenset((name, of_host.get(name, "")) for name in differing) for host, of_host in texts.items()}
 
 
-def _comparable(node: Node) -> dict[str, str]:
+def _comparable(export: Export, node: Node) -> dict[str, str]:
     """Return the variables as texts that are equal for two hosts if each has the name or address of its own Node."""
     texts = {name: json.dumps(given, sort_keys=True) for name, given in node.variables.items()
              if name not in DESCRIBING}
@@ -84,7 +107,17 @@ def _comparable(node: Node) -> dict[str, str]:
     for kind, values in own_values.items():
         for position, own in enumerate(values):
             texts = {name: text.replace(json.dumps(own), f"<{kind} {position}>") for name, text in texts.items()}
-    return texts
+    places = [node.addresses, export.layout.possible_pods_on(node.name)]
+    effects = {f"the effect of {name}": _containing(text, places) for name, text in texts.items()}
+    # A pool of the export can also differ from rack to rack.
+    return {**texts, **{name: text for name, text in effects.items() if text},
+            "the pools of its pods": _containing(json.dumps(export.layout.pools), places)}
+
+
+def _containing(value_text: str, places: Sequence[Sequence[str]]) -> str:
+    """Return which networks in a value have the addresses of a node, and which have those of its pods."""
+    return " ".join(f"{position}:{network}" for network in valid_networks(_networks(value_text))
+                    for position, own in enumerate(places) if any(is_within(text, [network]) for text in own))
 
 
 def _most_different(candidates: Sequence[Node], variants: Mapping[str, _Variant], count: int) -> list[Node]:

@@ -15,7 +15,10 @@ from ipaddress import ip_address
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
 
+from ....module_utils.expectations.layout import ClusterLayout
 from ...common.cluster.known_pods import KnownPods
+from ...common.cluster.pod_names import pod_names
+from ..exported_pods import ExportedPods
 
 Item = dict[str, Any]
 _T = TypeVar("_T")
@@ -73,7 +76,10 @@ class Export:
         self.kinds: dict[str, list[Item]] = defaultdict(list)
         for item in items:
             self.kinds[value(item, "kind")].append(item)
-        self.pods = KnownPods(list(chain.from_iterable(self.kinds.values())))
+        all_items = list(chain.from_iterable(self.kinds.values()))
+        self.pods = KnownPods(all_items)
+        self.layout = ClusterLayout(all_items, self.pods.addresses.nodes)
+        self.placed_pods = ExportedPods.of(self.layout, self.pods.addresses, pod_names(all_items))
         self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)
         for item in self.kinds["EndpointSlice"]:
             service = value(item, "metadata", "labels", "kubernetes.io/service-name")

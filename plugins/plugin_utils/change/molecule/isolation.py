@@ -12,7 +12,7 @@ import json
 import os
 import shutil
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ import yaml
 
 from ...common.cluster.yaml_documents import yaml_problem
 from ...common.files import COLLECTION
+from .ansible_cfg import configured_paths
 from .settings import ScenarioError, Settings
 
 CONTAINER_FILES = COLLECTION / "playbooks/molecule/containers"
@@ -29,11 +30,17 @@ _PLUGIN_FILES = (".nodenet.yml", ".nodenet.yaml")
 #: Ansible's other variables of the environment could name the user's caches, logs and inventories.
 _KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH",
                      "ANSIBLE_HASH_BEHAVIOUR")
-_CONTROLLER = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+#: The settings that say where the repository has its code, each with its usual directory.
+_SEARCH_PATHS = {"roles_path": "roles", **{name: name for name in (
+    "library", "module_utils", "action_plugins", "filter_plugins", "lookup_plugins", "test_plugins", "vars_plugins")}}
+_CONTROLLER = {"molecule_connection": "local", "molecule_python": sys.executable}
 #: Variables of the user that describe real machines, or that protect real traffic. docs/molecule.md lists them.
 _REPLACED: dict[str, Any] = {
     # Ansible decrypts these for each task, but a pull request does not get their vault password.
     **dict.fromkeys(("ansible_password", "ansible_ssh_pass", "ansible_become_password", "ansible_become_pass"), ""),
+    # No variable of a play can select another connection, which could use an open SSH session to a real node.
+    "ansible_connection": "{{ molecule_connection | default('podman_piped') }}",
+    "ansible_python_interpreter": "{{ molecule_python | default('/usr/bin/python3') }}",
     "ansible_become": False, "ansible_shell_type": "sh", "ansible_shell_executable": "/bin/sh",
     "ansible_pipelining": True, "persistence_python": "", "prerequisites_install": False,
     "prerequisites_br_netfilter": False,
@@ -54,6 +61,36 @@ def environment(project: Path) -> dict[str, str]:
             "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(C.COLLECTIONS_PATHS)}
 
 
+def repository_environment(project: Path, settings: Settings) -> dict[str, str]:
+    """Return the variables with which Ansible finds the repository's roles and plugins. Raises ``ValueError``."""
+    variables = {"ANSIBLE_GATHERING": "implicit"}
+    for key, usual in _SEARCH_PATHS.items():
+        name = f"ANSIBLE_{key.upper()}"
+        paths = [*os.environ.get(name, "").split(os.pathsep),
+                 *configured_paths(project / "ansible.cfg", key, os.pathsep),
+                 str(Path(settings.playbook).parent / usual), *C.config.get_config_value(_config_name(key))]
+        variables[name] = os.pathsep.join(str(project / os.path.expanduser(os.path.expandvars(path)))
+                                          for path in paths if path)
+    return variables
+
+
+def _config_name(key: str) -> str:
+    """Return Ansible's name for a setting, whose value has the default paths."""
+    names = {"roles_path": "roles", "library": "module"}
+    return f"DEFAULT_{names.get(key, key.replace('plugins', 'plugin')).upper()}_PATH"
+
+
+def converge_command(settings: Settings, work: Path, containers: Mapping[str, str], lists: Iterable[str]) -> list[str]:
+    """Return the command that writes the rules. ``lists``: the variables with expectations, which packets check."""
+    variables: dict[str, Any] = {name: [] for name in lists}
+    if not settings.playbook:
+        return isolated_playbook("metal.nodenet.apply", settings, work, containers, variables)
+    variables.update(node_cluster=settings.cluster, nodenet_serial=None, nodenet_max_service_loss_percent=None)
+    *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
+    return [*command, f"--limit={_GROUP}", *(f"--tags={tag}" for tag in settings.tags),
+            *(f"--skip-tags={tag}" for tag in settings.skip_tags), playbook]
+
+
 def write_json(path: Path, content: object) -> str:
     """Write a file, and return its path."""
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -68,18 +105,26 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
     shutil.rmtree(folder, ignore_errors=True)
     sources = [_with_export(Path(source), settings.cluster, folder / str(position))
                for position, source in enumerate(settings.inventory)]
-    # The host_vars of the last source win over all variables of the others. An extra variable would also change the
-    # connection of tasks that run on the controller.
+    if settings.playbook and playbook != settings.playbook:
+        sources.append(_variables_beside(Path(settings.playbook), folder / "playbook"))
     sources.append(write_json(folder / "hosts.json", {_GROUP: {"hosts": dict.fromkeys(containers)}}))
-    write_json(folder / "host_vars/localhost.json", _CONTROLLER)
+    for name in C.LOCALHOST:
+        write_json(folder / f"host_vars/{name}.json", _CONTROLLER)
     for host, container in containers.items():
-        write_json(folder / f"host_vars/{host}.json", {
-            "ansible_connection": "podman_piped", "podman_piped_container": container,
-            "ansible_python_interpreter": "/usr/bin/python3"})
+        write_json(folder / f"host_vars/{host}.json", {"podman_piped_container": container})
     extra = write_json(folder / "variables.json", {
         **_REPLACED, "nodenet_cluster_file": settings.cluster, "nodenet_dir": str(work / "nodenet"), **variables})
     return ["unshare", "--net", "ansible-playbook", *(f"--inventory={source}" for source in sources),
             f"--extra-vars=@{extra}", playbook]
+
+
+def _variables_beside(playbook: Path, mirror: Path) -> str:
+    """Return an inventory source without hosts that has the ``group_vars`` and ``host_vars`` of a playbook."""
+    source = write_json(mirror / "hosts.json", {_GROUP: {"hosts": {}}})
+    for name in ("group_vars", "host_vars"):
+        if (playbook.parent / name).is_dir():
+            (mirror / name).symlink_to(playbook.parent / name)
+    return source
 
 
 def _with_export(source: Path, cluster: Sequence[str], mirror: Path) -> str:

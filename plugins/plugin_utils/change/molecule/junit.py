@@ -41,7 +41,7 @@ def variable_cases(problems: Mapping[str, Sequence[str]]) -> list[Case]:
 def verify_cases(plan: Plan, failed: Sequence[tuple[Check, str]]) -> Iterator[Case]:
     """Yield a case for each check, for each host without a container, and for each reason to leave something out."""
     results = {id(check): result for check, result in failed}
-    for check in plan.checks.all:
+    for check in (*plan.checks.all, *(check for check, _reason in plan.checks.failed)):
         if id(check) in results:
             details = [line.strip() for line in failure_lines(check, results[id(check)])]
             yield Case(f"{check.host}: {check.name}", FAILURE, "failed", details)

@@ -49,7 +49,8 @@ class Network:
         self._node_addresses = {address for item in export.kinds["Node"] for address in Node("", {}, item).addresses}
         self._pods = [endpoint for endpoints in export.endpoints.values() for endpoint in endpoints
                       if endpoint.node and endpoint.address not in self._node_addresses]
-        self._inside = [*pools, *blocked, *(cidr for cidrs in self._pod_cidrs.values() for cidr in cidrs)]
+        self._of_pods = [*export.layout.pools, *(cidr for cidrs in self._pod_cidrs.values() for cidr in cidrs)]
+        self._inside = [*pools, *blocked, *self._of_pods]
         #: Node (or the gateway) and pod of each address. The pod is empty for an address of the node itself.
         self.places = {address: (node.name, "") for node in nodes for address in node.addresses}
         self._ports: dict[tuple[str, str], set[int]] = defaultdict(set)
@@ -62,6 +63,10 @@ class Network:
         place = node if any(node == tested.name for tested in self._nodes) else GATEWAY
         self._ports[self.places.setdefault(address, (place, ENDPOINTS))].add(port)
 
+    def add_client(self, address: str, node: str) -> None:
+        """Place a client. A pod gets its own namespace, because it can also be an endpoint of other clients."""
+        self.places.setdefault(address, (node, CLIENT if node == GATEWAY else f"pod{len(self.places)}"))
+
     def node_address(self, node: Node, version: int) -> str:
         """Return the source address of a node. A spare one stands in if its Node has none of this family."""
         return node.address(version) or str(self._choose((node.name, ""), _SPARE[version], self._inside))
@@ -72,7 +77,9 @@ class Network:
 
     def outside_client_in(self, networks: Sequence[str]) -> str | None:
         """Return an address of that client in one of these networks, or None if all belong to the cluster."""
-        return self._choose((GATEWAY, CLIENT), networks, self._inside)
+        # A variable that blocks these clients by mistake must fail their check, and not remove it.
+        place = GATEWAY, CLIENT
+        return self._choose(place, networks, self._inside) or self._choose(place, networks, self._of_pods)
 
     def pod_client(self, node: Node, version: int) -> str:
         """Return an address that a new pod on this node could get."""
@@ -97,7 +104,7 @@ class Network:
 
     def _choose(self, place: tuple[str, str], networks: Sequence[str], avoid: Sequence[str]) -> str | None:
         key = (place, tuple(networks))
-        if key not in self._chosen:
+        if not self._chosen.get(key):
             self._chosen[key] = address = self._free(networks, avoid)
             if address:
                 self.places[address] = place
@@ -149,8 +156,8 @@ class Network:
     def _servers(self, name: str) -> dict[str, Any]:
         pods = [{"name": pod, "ports": sorted(self._ports[name, pod]),
                  "addresses": [address for address, place in self.places.items() if place == (name, pod)]}
-                for pod in (CLIENT, ENDPOINTS)]
-        return {"ports": sorted(self._ports[name, ""]), "pods": [pod for pod in pods if pod["addresses"]]}
+                for pod in sorted({pod for node, pod in self.places.values() if pod and node == name})]
+        return {"ports": sorted(self._ports[name, ""]), "pods": pods}
 
 
 def port_of(position: int) -> str:

@@ -7,13 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from ansible.constants import LOCALHOST
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.cluster.fields import is_name
+from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.messages import short_repr
+from ...common.expect_variables import read_expectations
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
 
@@ -43,6 +46,11 @@ class Node:
         """Whether the variables ask for any rules."""
         is_on = self.switch("node_kube_nat", True) or self.switch("node_calico_nat", False)
         return is_on and self.variables.get("node_state") != "absent"
+
+    @cached_property
+    def expectations(self) -> list[Expectation]:
+        """The entries of ``node_expect``, which ``variable_problems`` has checked."""
+        return read_expectations(self.variables, self.variables.get)
 
     def address(self, version: int) -> str | None:
         """Return the first address of a family."""

@@ -8,20 +8,27 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from ipaddress import ip_network
 from typing import Any
 
-from ....module_utils.messages import join_first, one_line
+from ansible.module_utils.common.validation import check_type_list
+
+from ....module_utils.expectations.layout import is_within, of_family, valid_networks
+from ....module_utils.messages import join_first, one_line, printable
+from ....module_utils.netfilter.model import FAMILIES
 from .calico import CalicoChecks
 from .checks import Check, Checks
 from .choice import HostChoice, choose_hosts
+from .expected import NodeExpectations, add_unsent
 from .export import Export, Item, name_of
 from .network import Network
-from .nodes import Node
+from .nodes import Node, find_nodes
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
 
 _SHOWN = 8
-_FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer"}
+_FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer",
+             "no_reply_from": "no reply"}
 
 
 @dataclass(frozen=True)
@@ -41,26 +48,52 @@ class Plan:
 def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> Plan:
     """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check."""
     export, checks = Export(items), Checks(settings)
-    choice = choose_hosts(export, hosts, settings)
-    nodes = choice.nodes
-    calico = [CalicoChecks(export, node) for node in nodes]
+    expected = {node.host: NodeExpectations(export, node) for node in find_nodes(export, hosts, settings)}
+    choice = choose_hosts(export, hosts, settings, expected)
+    calico = [CalicoChecks(export, node) for node in choice.nodes]
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
-    network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
+    network = Network(export, choice.nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
+    for node in choice.nodes:
+        expected[node.host].place_clients(network)
+    _add_services(export, choice.nodes, network, checks, pools)
+    for node, calico_checks in zip(choice.nodes, calico):
+        calico_checks.add(network, checks)
+        expected[node.host].add(network, checks)
+        if not any(check.host == node.host for check in checks.all):
+            raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
+    add_unsent(expected, choice.nodes, checks)
+    for own in expected.values():
+        _add_contradictions(export, own.node, checks)
+    return Plan(choice, network.describe(), checks)
+
+
+def _add_services(export: Export, nodes: Sequence[Node], network: Network, checks: Checks,
+                  pools: Sequence[str]) -> None:
     services = choose_services(export, checks)
     for service in services:
         for endpoint in export.endpoints[name_of(service)]:
             network.add_endpoint(endpoint.address, endpoint.port, endpoint.node)
-    for node, calico_checks in zip(nodes, calico):
+    for node in nodes:
         if node.switch("node_kube_nat", True):
             service_checks = ServiceChecks(export, node, network, checks, pools)
             for service in services:
                 service_checks.add(service)
         else:
             checks.left_out["Services, because node_kube_nat is false"].add(node.host)
-        calico_checks.add(network, checks)
-        if not any(check.host == node.host for check in checks.all):
-            raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
-    return Plan(choice, network.describe(), checks)
+
+
+def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:
+    """Add the failures that the export shows for any host, also for one without a container."""
+    if not node.gets_rules:
+        return
+    CalicoChecks(export, node).add_contradictions(checks)
+    given = valid_networks(check_type_list(node.variables.get("kube_nat_nodeport_addresses") or []))
+    for name in FAMILIES if node.switch("node_kube_nat", True) else ():
+        networks = [text for text in of_family(given, name) if not ip_network(text).is_loopback]
+        addresses = of_family(node.addresses, name)
+        if networks and addresses and not any(is_within(address, networks) for address in addresses):
+            checks.fail(node, "node port addresses", node.host,
+                        f"kube_nat_nodeport_addresses has none of the Node's addresses {', '.join(addresses)}")
 
 
 def summary(plan: Plan) -> Iterator[str]:
@@ -93,8 +126,12 @@ def failures(failed: Sequence[tuple[Check, str]]) -> Iterator[str]:
 def failure_lines(check: Check, result: str) -> list[str]:
     """Return what a check has expected, and what has happened."""
     request = check.request
-    expected = next((text for key, text in _FAILURES.items() if request.get(key)), None) or (
-        f"replies from {_some(request['replies_from'])}")
+    if not request:
+        return [f"  {printable(result)}"]
+    expected = next((text for key, text in _FAILURES.items() if key in request), None) or (
+        f"replies from {_some(request['replies_from']) or 'a pod, but none is behind this address'}")
+    if "masqueraded" in request:
+        expected += f"; client address {'other than ' if request['masqueraded'] else ''}{request['source']}"
     if "client_addresses" in request:
         expected += f"; client address {request['client_addresses'][0]}"
     return [f"  expected: {expected}", f"  got:      {result}"]

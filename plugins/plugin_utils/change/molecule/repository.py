@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import configparser
 import glob
 import json
 import os
@@ -21,10 +20,11 @@ from ....module_utils.messages import short_repr
 from ...common.cluster.yaml_documents import yaml_problem
 from ...common.files import COLLECTION
 from ...common.report.write import collection_version
+from .ansible_cfg import configured_paths
 from .job_variables import RENDER_COMMAND
 
 _TEMPLATES = COLLECTION / "playbooks/files"
-_SCENARIO = "molecule/nodenet"
+_SCENARIO = "nodenet"
 _CI_FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
 _PREVIEW_FILES = {"github": ".github/workflows/nodenet-preview.yml", "gitlab": ".gitlab/nodenet-preview.yml"}
 #: The lines of the preview's templates that have its variables and the command that renders the manifests.
@@ -62,6 +62,13 @@ class Additions:
     to_do: list[str] = field(default_factory=list)
     #: What could not be checked.
     notes: list[str] = field(default_factory=list)
+    #: The names of the scenarios. The jobs plan and preview use the settings of the first.
+    scenarios: list[str] = field(default_factory=list)
+
+    @property
+    def settings_file(self) -> str:
+        """The path of the first scenario's settings."""
+        return f"molecule/{self.scenarios[0]}/settings.yml"
 
     def write(self) -> None:
         """Create the new files. Raises ``OSError``."""
@@ -88,22 +95,19 @@ class Additions:
 
 
 def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = None,
-                   ansible_cfg: Path | None = None) -> Additions:
+                   ansible_cfg: Path | None = None, inventories: Sequence[str] = ()) -> Additions:
     """Return the scenario, and the files for a CI system, if any. Raises ``RepositoryError`` and ``OSError``.
 
     ``preview``: the variables of a job that previews manifests, if there is to be one. ``ansible_cfg``: the
-    configuration file that Ansible uses in ``top``, if any.
+    configuration file that Ansible uses in ``top``, if any. ``inventories``: each gets its own scenario.
     """
     if preview and not ci:
         raise RepositoryError("a job that previews manifests needs a CI system. Set nodenet_ci to github or gitlab")
     if ci not in ("", None, *_CI_FILES):
         raise RepositoryError(f"nodenet_ci: {short_repr(ci)} is not one of {', '.join(_CI_FILES)}")
     additions = Additions(top)
-    defaults = _MOLECULE_DEFAULTS + _collections_setting(top, ansible_cfg)
-    for template in sorted(filter(Path.is_file, (_TEMPLATES / "molecule").iterdir())):
-        name = f"{_SCENARIO}/{template.name}"
-        if not additions.add(name, template.read_text(encoding="utf-8").replace(_MOLECULE_DEFAULTS, defaults)):
-            additions.kept.append(name)
+    for scenario, sources in _scenarios(top, ansible_cfg, inventories).items():
+        _add_scenario(additions, scenario, sources, _collections_setting(top, ansible_cfg))
     if ci:
         _add_ci_files(additions, str(ci), preview)
         _add_requirements(additions)
@@ -115,6 +119,37 @@ def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = No
     return additions
 
 
+def _scenarios(top: Path, ansible_cfg: Path | None, inventories: Sequence[str]) -> dict[str, list[str]]:
+    """Return the inventory sources by the name of their scenario; none for that of the template."""
+    if len(inventories) < 2:
+        folder = ansible_cfg.parent.resolve() if ansible_cfg else top
+        configured = [path if path.startswith(("/", "~")) else os.path.relpath(folder / path, top.resolve())
+                      for path in configured_paths(ansible_cfg, "inventory", ",")]
+        return {_SCENARIO: list(inventories) or configured}
+    words = [re.findall(r"[A-Za-z0-9]+", re.sub(r"\.(ya?ml|ini|json)$", "", path)) for path in inventories]
+    shared = set(words[0]).intersection(*words)
+    scenarios = {"-".join([_SCENARIO, *(word for word in own if word not in shared)]): [path]
+                 for own, path in zip(words, inventories, strict=True)}
+    if len(scenarios) < len(inventories):
+        raise RepositoryError(f"nodenet_inventories: two of {short_repr(inventories)} would get the same scenario")
+    return scenarios
+
+
+def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], collections_setting: str) -> None:
+    replacements = {_MOLECULE_DEFAULTS: _MOLECULE_DEFAULTS + collections_setting}
+    if sources:
+        replacements["inventory: inventory.yml"] = f"inventory: {json.dumps(sources, ensure_ascii=False)}"
+    if scenario != _SCENARIO:
+        replacements["cluster: cluster.json"] = f"cluster: cluster{scenario.removeprefix(_SCENARIO)}.json"
+    additions.scenarios.append(scenario)
+    for template in sorted(filter(Path.is_file, (_TEMPLATES / "molecule").iterdir())):
+        name, text = f"molecule/{scenario}/{template.name}", template.read_text(encoding="utf-8")
+        for old, new in replacements.items():
+            text = text.replace(old, new)
+        if not additions.add(name, text):
+            additions.kept.append(name)
+
+
 def _collections_setting(top: Path, ansible_cfg: Path | None) -> str:
     """Return the lines of molecule.yml with the user's ``collections_path``. Molecule reads only its own ansible.cfg.
 
@@ -122,12 +157,10 @@ def _collections_setting(top: Path, ansible_cfg: Path | None) -> str:
     """
     if ansible_cfg is None:
         return ""
-    parser = configparser.ConfigParser(inline_comment_prefixes=(";",), interpolation=None)
-    parser.read(ansible_cfg, encoding="utf-8")
-    given = parser.get("defaults", "collections_path", fallback="") or parser.get(
-        "defaults", "collections_paths", fallback="")
+    given = (configured_paths(ansible_cfg, "collections_path", os.pathsep)
+             or configured_paths(ansible_cfg, "collections_paths", os.pathsep))
     paths = []
-    for path in filter(None, given.strip("\"'").replace("{{CWD}}", _PROJECT).split(os.pathsep)):
+    for path in (path.replace("{{CWD}}", _PROJECT) for path in given):
         if path.startswith(("/", "~", "$")):
             paths.append(path)
         else:
@@ -146,9 +179,12 @@ def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Any] | No
         text = (_TEMPLATES / f"ci/{template}.yml").read_text(encoding="utf-8")
         for of_branches, of_merge_requests in rules.items():
             text = text.replace(of_branches, of_merge_requests)
+        text = text.replace(f"test -s {_SCENARIO} ", f"test -s {' -s '.join(additions.scenarios)} ")
         return text.replace(_INVENTORY, f"ANSIBLE_INVENTORY: {inventory}")
 
     name, text = _CI_FILES[ci], content(ci)
+    if len(additions.scenarios) > 1:
+        additions.to_do.append(f"The job plan in {name} reads only {inventory}. Copy it for the other inventories")
     if preview:
         # Users add this job to a repository whose other jobs they have edited.
         if not additions.add(name, text):
@@ -229,7 +265,7 @@ def _selects_merge_requests(part: Any) -> bool:
 
 def _setting_paths(additions: Additions, key: str) -> list[str]:
     """Return the paths in a setting of the scenario."""
-    name = f"{_SCENARIO}/settings.yml"
+    name = additions.settings_file
     settings = additions.read_yaml(name)
     given = settings.get(key) if isinstance(settings, dict) else None
     paths = given.split(",") if isinstance(given, str) else given
@@ -240,7 +276,7 @@ def _setting_paths(additions: Additions, key: str) -> list[str]:
 
 def _inventory_paths(additions: Additions) -> list[str]:
     """Return the inventory that the scenario tests, so that the plan uses the same one."""
-    name, paths = f"{_SCENARIO}/settings.yml", _setting_paths(additions, "inventory")
+    name, paths = additions.settings_file, _setting_paths(additions, "inventory")
     for path in paths:
         # CI systems expand what follows a dollar sign, and Ansible splits at commas.
         if "$" in path or "," in path:

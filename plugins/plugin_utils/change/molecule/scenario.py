@@ -20,9 +20,17 @@ from typing import Any
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.messages import first_names
 from ...common.cluster.sources import load_cluster
+from ...common.entry_lists import EXPECT, parts_of
 from ...common.report.junit import FAILURE, Case
 from .checks import Check
-from .isolation import CONTAINER_FILES, environment, isolated_playbook, write_json
+from .isolation import (
+    CONTAINER_FILES,
+    converge_command,
+    environment,
+    isolated_playbook,
+    repository_environment,
+    write_json,
+)
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .network import CLIENT, GATEWAY, GATEWAY_END, NODE_END, port_of
 from .plan import Plan, failures, make_plan, summary
@@ -102,7 +110,7 @@ class Scenario:
         return True
 
     def converge(self) -> bool:
-        """Run the playbook apply. It has changed something if it says so, or if the rules differ afterwards."""
+        """Run apply or the user's playbook. It has changed something if it says so, or if the rules then differ."""
         (self._work / "converged.json").unlink(missing_ok=True)
         # Other variables can choose other hosts.
         is_outdated = (self._read("created.json") or {}).get("layout") != _layout(self._plan)
@@ -111,7 +119,8 @@ class Scenario:
         containers = self._read("created.json")["containers"]
         hosts = {node.host: containers[node.name] for node in self._plan.nodes}
         before = [self._exec(container, "rules.py", "print") for container in hosts.values()]
-        output = self._run_playbook(isolated_playbook("metal.nodenet.apply", self._settings, self._work, hosts, {}))
+        lists = [EXPECT, *(name for node in self._plan.nodes for name in parts_of(EXPECT, node.variables))]
+        output = self._run_playbook(converge_command(self._settings, self._work, hosts, lists), self._of_repository)
         after = [self._exec(container, "rules.py", "print") for container in hosts.values()]
         write_json(self._work / "converged.json", _digest(self._plan))
         # Molecule reads the recap in the same way.
@@ -124,7 +133,7 @@ class Scenario:
             raise ScenarioError("the containers do not exist, or do not have the present hosts, addresses and "
                                 "variables. Run molecule converge first")
         containers = self._read("created.json")["containers"]
-        failed: list[tuple[Check, str]] = []
+        failed = list(plan.checks.failed)
         for position, node in enumerate(plan.nodes):
             # An earlier run must not decide where a packet goes.
             self._exec(containers[node.name], "conntrack", "--flush")
@@ -158,6 +167,13 @@ class Scenario:
     def _settings(self) -> Settings:
         return read_settings(self._directory / "settings.yml", self._project)
 
+    @cached_property
+    def _of_repository(self) -> dict[str, str]:
+        try:
+            return repository_environment(self._project, self._settings)
+        except ValueError as error:
+            raise ScenarioError(str(error)) from None
+
     def _read(self, name: str) -> Any:
         """Return what an earlier step has written, or None."""
         path = self._work / name
@@ -168,7 +184,7 @@ class Scenario:
         path = self._work / "host_variables.json"
         self._run(isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self._settings, self._work, {},
                                     {"variables_file": str(path)}),
-                  "cannot read the inventory. It is read without network access")
+                  "cannot read the inventory. It is read without network access", variables=self._of_repository)
         hosts: dict[str, InventoryHost] = self._read(path.name)
         path.unlink()
         by_host, by_problem = defaultdict(list), defaultdict(list)
@@ -203,21 +219,23 @@ class Scenario:
     def _exec(self, container: str, *argv: str, stdin: str = "") -> str:
         return self._run(["podman", "exec", *(["--interactive"] if stdin else []), container, *argv], stdin=stdin)
 
-    def _run(self, argv: Sequence[str], problem: str = "", stdin: str = "") -> str:
+    def _run(self, argv: Sequence[str], problem: str = "", stdin: str = "",
+             variables: Mapping[str, str] | None = None) -> str:
         try:
             done = subprocess.run(argv, input=stdin, capture_output=True, text=True, check=False, cwd=self._project,
-                                  env=environment(self._project))
+                                  env={**environment(self._project), **(variables or {})})
         except FileNotFoundError:
             raise ScenarioError(f"the scenario needs the command {argv[0]}. Install it") from None
         if done.returncode != 0:
             raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def _run_playbook(self, argv: Sequence[str]) -> str:
+    def _run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
         """Run a playbook, print its output as it comes, and return that."""
         lines = []
         with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, cwd=self._project, env=environment(self._project)) as process:
+                              text=True, cwd=self._project,
+                              env={**environment(self._project), **(variables or {})}) as process:
             for line in process.stdout or ():
                 lines.append(line)
                 self._show(f"  | {line.rstrip()}")

@@ -95,6 +95,12 @@ def _frontends(service: Item, node: Node) -> Iterator[_Frontend]:
                             if family(address) == family(cluster_ip))
 
 
+def requests_for(servers: int) -> int:
+    """Return with how many requests one of a few servers gets none by chance in less than one of 10**9 checks."""
+    count = min(servers, _FEW)
+    return math.ceil(math.log(1e-9 / count, 1 - 1 / count)) if count > 1 else 1
+
+
 def _usable(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     return [endpoint for endpoint in endpoints if endpoint.ready] or [
         endpoint for endpoint in endpoints if endpoint.draining]
@@ -177,9 +183,7 @@ class ServiceChecks:
         if not local and any(endpoint.has_hints for endpoint in selected):
             self._checks.left_out["whether topology hints are followed"].add(name_of(service))
         elif len(servers) <= _FEW:
-            # With so many requests, an endpoint gets none by chance in less than one of 10**9 checks.
-            times = math.ceil(math.log(1e-9 / len(servers), 1 - 1 / len(servers))) if len(servers) > 1 else 1
-            return {"replies_from": servers, "times": times}
+            return {"replies_from": servers, "times": requests_for(len(servers))}
         return {"replies_from": servers, "times": _FEW, "some_servers": True}
 
     def _failure(self, how: str, frontend: _Frontend) -> dict[str, Any]:

@@ -32,6 +32,9 @@ class Settings:
     max_services: int = 100
     skip: list[str] = field(default_factory=list)
     own_variables: list[str] = field(default_factory=list)
+    playbook: str = ""
+    tags: list[str] = field(default_factory=list)
+    skip_tags: list[str] = field(default_factory=list)
 
     def skips(self, text: str) -> bool:
         """Return whether a pattern of ``skip`` matches the name of a Service or of a check."""
@@ -40,7 +43,8 @@ class Settings:
 
 _TEXTS = {"type": "list", "elements": "str"}
 _SPEC: dict[str, Any] = {"inventory": _TEXTS, "cluster": _TEXTS, "hosts": _TEXTS, "max_hosts": {"type": "int"},
-                         "max_services": {"type": "int"}, "skip": _TEXTS, "own_variables": _TEXTS}
+                         "max_services": {"type": "int"}, "skip": _TEXTS, "own_variables": _TEXTS,
+                         "playbook": {"type": "str"}, "tags": _TEXTS, "skip_tags": _TEXTS}
 
 
 def read_settings(path: Path, project: Path) -> Settings:
@@ -65,4 +69,15 @@ def read_settings(path: Path, project: Path) -> Settings:
         for absolute in values[name]:
             if not Path(absolute).exists():
                 raise ScenarioError(f"{path}: {name}: {absolute} does not exist")
-    return Settings(**values)
+    return Settings(**{**values, "playbook": _playbook(path, project, values)})
+
+
+def _playbook(path: Path, project: Path, values: dict[str, Any]) -> str:
+    if "playbook" not in values:
+        if values.get("tags") or values.get("skip_tags"):
+            raise ScenarioError(f"{path}: tags and skip_tags need the setting playbook")
+        return ""
+    playbook = project / Path(values["playbook"]).expanduser()
+    if not playbook.is_file():
+        raise ScenarioError(f"{path}: playbook: {playbook} is not a file")
+    return str(playbook)

@@ -14,7 +14,8 @@ from ansible.errors import AnsibleError, AnsibleUndefinedVariable
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.common.yaml import yaml_load
 
-from ...common.entry_lists import ENTRY_LISTS, is_part, join_entries, parts_of
+from ...common.entry_lists import ENTRY_LISTS, EXPECT, SEPARATOR, is_part, join_entries, parts_of
+from ...common.expect_variables import read_expectations
 from ...common.files import COLLECTION
 from ...common.templating import evaluate
 from ...common.unknown_variables import misspelled
@@ -52,7 +53,9 @@ def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:
     for name in (*DESCRIBING, *_specs(), *sorted(filter(is_part, raw))):
         try:
             given = evaluate(templar, raw.get(name))
-        except AnsibleUndefinedVariable:
+        except AnsibleUndefinedVariable as error:
+            if name.partition(SEPARATOR)[0] == EXPECT:
+                raise ScenarioError(f"{host}: {name}: {error}. The scenario needs this list without facts") from None
             variables.setdefault(_UNDEFINED, {})[name] = str(raw[name])
             continue
         except AnsibleError as error:
@@ -78,6 +81,10 @@ def variable_problems(host: InventoryHost, settings: Settings) -> Iterator[str]:
     def is_checked(name: str) -> bool:
         return not any(fnmatchcase(name, pattern) for pattern in settings.own_variables)
 
+    try:
+        read_expectations(host["variables"], host["variables"].get)
+    except ValueError as error:
+        yield str(error)
     for name, meant in host["misspelled"].items():
         if is_checked(name):
             yield (f"{name} is not a variable of metal.nodenet. Did you mean {meant}? If it has another purpose, add "

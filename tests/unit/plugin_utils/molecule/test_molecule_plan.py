@@ -211,3 +211,32 @@ def test_a_floating_ip_needs_a_pod_as_far_as_the_export_tells(internal, has_all_
             plan_of(variables, items)
     plan = plan_of(variables, items, skip=["198.51.100.11"] if reason else [])
     assert any(check.subject == "198.51.100.11" for check in plan.checks.all) != bool(reason)
+
+
+@pytest.mark.parametrize(("variables", "reason"), [
+    ({"kube_nat_nodeport_addresses": ["192.0.2.0/24"]}, "none of the Node's addresses 172.18.0.11"),
+    ({"calico_nat_masq_pools": [{"cidr": "10.244.0.0/16"}]}, "are in no pool"),
+    ({"calico_nat_floating_ip_mappings": [{"external": "203.0.113.7", "internal": "10.244.2.11"}]}, "a pod of node-2"),
+    ({"node_expect": [{"from": "pods", "to": "default/wep", "works": False}]}, "no Service default/wep"),
+    ({"node_expect": [{"from": "pods", "to": "outside", "via": "edg"}]}, "it applies to no host"),
+    ({"node_expect__edge": [{"from": "node-1", "to": "outside"}]}, "node-1, which has no container")])
+def test_a_mistake_fails_also_on_a_host_without_a_container(variables, reason):
+    plan = make_plan(ITEMS, {"node-1": {**CALICO, **variables}, "node-2": CALICO}, Settings(hosts=["node-2"]))
+    [(check, text)] = plan.checks.failed
+    assert check.host == "node-1" and reason in text
+    assert [case.outcome for case in verify_cases(plan, plan.checks.failed)].count("failure") == 1
+
+
+@pytest.mark.parametrize("variables", [{"calico_nat_service_loop_block_cidrs": ["10.244.0.0/24"]},
+                                       {"node_expect": [{"from": "control-1", "to": "outside"}]}])
+def test_a_host_on_which_a_variable_has_another_effect_gets_a_container(variables):
+    def chosen(values):
+        plan = make_plan(ITEMS, dict.fromkeys(["control-1", "node-1", "node-2"], values), Settings())
+        return [node.host for node in plan.nodes]
+
+    assert "control-1" in chosen(variables) and "control-1" not in chosen({})
+
+
+def test_a_range_that_blocks_the_clients_of_a_load_balancer_does_not_remove_their_check():
+    plan = plan_of({**CALICO, "calico_nat_service_loop_block_cidrs": ["2001:db8::/64"]})
+    assert request_of(plan, "default/ranges: load-balancer IP, tcp 2001:db8:5::81 80")["source"] == "2001:db8::100"
