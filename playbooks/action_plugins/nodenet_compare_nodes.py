@@ -57,6 +57,8 @@ class ActionModule(Step):
             modules = NodeModules(self, self.variables, cluster)
             plan, failure = check_node(modules, Window.of_host(self.host), judges_losses)
             if judges_losses and not failure:
+                if plan.outlook:
+                    plan = plan._replace(results=modules.with_causes(*plan))
                 plan.record(_RESULTS, self.host, modules.gate)
         except INPUT_ERRORS as error:
             failure = {"failed": True, "msg": str(error)}

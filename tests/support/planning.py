@@ -40,7 +40,8 @@ class ForkedModules(NodeModules):
 
     def results(self, check):
         results = {name: self._node.run_module(MODULES[name], options, check) for name, options in self.sent.items()}
-        assert not [result["msg"] for result in results.values() if result.get("failed")]
+        errors = [result["msg"] for result in results.values() if result.get("failed")]
+        assert not errors, errors
         return results
 
     def plan(self):

@@ -67,6 +67,15 @@ class SeenEffects:
                     yield from (f"not seen at {target}: {line.text}" for target in line.targets
                                 if not self._is_seen(effect, self._candidates(entry, line.text, target)))
 
+    def showing(self, entry, line, target):
+        """Return the connections that the window changes as a line says."""
+        effect = _breaks if line.is_loss else next(_EFFECTS[words] for words in _EFFECTS if re.search(words, line.text))
+        if effect in (None, _fails):
+            # These connections fail before and after the edit, or differ in nothing that arrives.
+            return set()
+        return {attempt for attempt in self._candidates(entry, line.text, target)
+                if effect(attempt, self._before.get(attempt), self._after.get(attempt))}
+
     def _is_seen(self, effect, attempts):
         if any(effect(attempt, self._before.get(attempt), self._after.get(attempt)) for attempt in attempts):
             return True

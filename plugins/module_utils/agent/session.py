@@ -132,6 +132,8 @@ class _Session:
             result = self._with_review(result)
             if options.state == "present":
                 result = self._with_left_nodes(self._with_option_changes(result))
+            else:
+                result = result._replace(removes_all=self._task.exclusive)
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result

@@ -5,21 +5,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import lru_cache, partial
 from typing import Any
 
 from ..agent.earlier_runs import last_configuration
-from ..agent.entry_session import run_entry_session
 from ..agent.followed_input import input_for_check, may_be_followed
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import items_in, other_readable_params
-from ..agent.session import run_session
 from ..cluster.input import cluster_objects, with_one_file
 from ..expectations.node_check import NodeCheck
 from ..expectations.results import EXPECTED, ExpectationRequest
-from ..felix.address_names import FLOATING_IPS, POOLS, shown_entries
-from ..felix.names import TABLE as CALICO_TABLE
+from ..felix.address_names import FLOATING_IPS, POOLS
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
@@ -28,45 +26,69 @@ from ..netfilter.nftables.model import NftTable
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from ..reconcile.context import RunContext
-from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.definition import ModuleDefinition
+from ..reconcile.result import CAUSES, ModuleEdits
+from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import ALL_DESTINATIONS
-from ..reconcile.whole_run import JointChange, PlannedState, WholeRun
+from ..reconcile.traffic import ALL_DESTINATIONS, with_surroundings
+from ..reconcile.whole_run import JointChange, WholeRun
 from ..state_dir import StateDir
 from ..trace.compare.surroundings import Surroundings
-from ..trace.compare.traffic import TrafficEffects
+from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
+from .joint_plans import ModuleRun, begin_whole_run, entries_in, plans_on
 from .run_module import validated_run
 
 #: A node with more routes returns only those of its own floating IPs.
 _MOST_ROUTES = 1000
 
 
-def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]],
-            compares_all: bool = False, expectations: Sequence[Any] | None = None) -> dict[str, Any]:
+def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations: Sequence[Any] | None = None,
+            edits: ModuleEdits | None = None) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
-    ``runs``: the modules that change rules, with their validated parameters. ``traffic`` of the result is None unless
-    there are several, or ``compares_all`` lifts the limit of destinations. ``expectations``: the fields of an
-    ``ExpectationRequest``.
+    ``runs``: the modules that change rules. ``traffic`` of the result is None unless there are several, or
+    ``compares_all`` lifts the limit of destinations. ``expectations``: the fields of an ``ExpectationRequest``.
+    With ``edits``, the result also has the causes of the effects.
     """
     request = ExpectationRequest(*expectations) if expectations else None
     source = [validated_run(request.module, request.options)] if request else []
     whole = begin_whole_run([*runs, *source])
+    own: list[RulesChange] = []
+    is_joint = compares_all or len(runs) > 1
     for definition, params in runs:
-        for plan in plans_on(whole, definition, params)[0]:
+        plans, context = plans_on(whole, definition, params)
+        if edits and not is_joint:
+            # The causes must be those of the rows in the module's own result.
+            own = list(run_plan(plans, context).rules_changes())
+        for plan in plans:
             whole.add(plan)
-    traffic = None
-    if compares_all or len(runs) > 1:
-        traffic = whole.traffic(ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS)
-    result = outlook_of(whole, whole.node, traffic)
+    changes = [with_surroundings(change, whole.node) for change in (whole.changes if is_joint else own)]
+    result = outlook_of(whole, whole.node, None)
+    if changes:
+        result.update(_compare(whole, changes, runs, compares_all, edits))
     if request:
         result[EXPECTED] = list(map(list, NodeCheck(whole, request, _objects(whole, *source[0])).results()))
+    return result
+
+
+def _compare(whole: WholeRun, changes: Sequence[RulesChange], runs: Sequence[ModuleRun], compares_all: bool,
+             edits: ModuleEdits | None) -> dict[str, Any]:
+    """Return the joint effect and its causes, as far as they are asked for. Both need the same comparison."""
+    # The daily run has no changes, and loads none of this code.
+    from ..trace.compare.rows import compared_rows, describe_rows
+    from .causes import find_causes
+
+    limit = ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS
+    compared = lru_cache(partial(compared_rows, changes, whole.service_of, limit))
+    result: dict[str, Any] = {}
+    if compares_all or len(runs) > 1:
+        result["traffic"] = describe_rows(*compared())
+    if edits:
+        result[CAUSES] = find_causes(whole, runs, edits, lambda: compared()[0])
     return result
 
 
@@ -83,27 +105,6 @@ def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], param
     if task.state != "present" or not definition.has_services:
         given = dict(other_readable_params(replace(task, cluster=None), last_configuration(state_dir, MODULE_ORDER[0])))
     return items_in(given) if given else ()
-
-
-def begin_whole_run(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]]) -> WholeRun:
-    """Read the node. If the follower writes its Services, read them together with the objects that they belong to."""
-    node = PlannedState()
-    for definition, params in runs:
-        task = definition.options.from_params(with_one_file(params), True)
-        if definition.has_services and may_be_followed(task):
-            input_for_check(StateDir(task.state_dir), definition.name, node)
-    return WholeRun((PROXY_TABLE, CALICO_TABLE), node)
-
-
-def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
-             params: dict[str, Any]) -> tuple[Sequence[DataplanePlan], RunContext]:
-    """Return the plans of a module for the result of the earlier ones, and the context of that run."""
-    options = definition.options.from_params(with_one_file(params), True)
-    context = RunContext(options, definition.tables, whole.node)
-    context.with_traffic = False
-    session = run_entry_session if "exclusive" in options.table() else run_session
-    # A result for a state that the node does not have must not be cached. The module's own run checks the input.
-    return session(replace(definition, facts=None, input_check=None), options, context).plans, context
 
 
 def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> dict[str, Any]:
@@ -129,15 +130,6 @@ def _places(node: NodeState, pods: Sequence[str]) -> dict[str, str]:
     families = {pod: str(family_of(pod)) for pod in pods}
     around = {family: Surroundings.of(node.read(NETWORK), family) for family in set(families.values())}
     return {pod: around[families[pod]].place_of(network_ranges(pod)).value for pod in pods}
-
-
-def entries_in(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
-    """Return the value of each floating IP, pool and blocked range, by kind."""
-    entries: dict[str, dict[str, str]] = {}
-    for rules in families:
-        for kind, values in shown_entries(rules).items():
-            entries.setdefault(kind, {}).update(values)
-    return entries
 
 
 def _cluster_cidrs(rules: RuleSet) -> list[str]:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The entry point of the commands ``outlook``, ``causes`` and ``preview``, which only read a node."""
+"""The entry point of the commands ``outlook`` and ``preview``, which only read a node."""
 
 from __future__ import annotations
 
@@ -11,18 +11,16 @@ import json
 from ansible.module_utils.basic import AnsibleModule
 
 from . import preview
-from .causes import causes
 from .module_exit import exit_with
 from .outlook import outlook
 from .run_module import validated_run
 
 
 def main() -> None:
-    """Run a preview if there is a ``request``, and otherwise the outlook of ``runs`` or their causes."""
+    """Run a preview if there is a ``request``, and otherwise the outlook of ``runs``."""
     module = AnsibleModule({"runs": {"type": "list", "elements": "dict"},
                             "compares_all": {"type": "bool", "default": False},
-                            "option_changes": {"type": "dict"}, "is_joint": {"type": "bool", "default": False},
-                            "followed": {"type": "list", "elements": "str", "default": []},
+                            "edits": {"type": "dict"},
                             "expectations": {"type": "raw"},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
@@ -31,7 +29,4 @@ def main() -> None:
     if params["request"]:
         exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
     runs = [validated_run(run["module"], run["options"]) for run in params["runs"]]
-    if params["option_changes"] is not None:
-        exit_with(module, lambda: causes(runs, params["option_changes"], params["is_joint"], params["compares_all"],
-                                         params["followed"]))
-    exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"]))
+    exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"], params["edits"]))

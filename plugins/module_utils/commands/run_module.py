@@ -8,7 +8,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Mapping
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -24,9 +24,27 @@ from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
+from ..reconcile.reconcile import own_traffic, with_traffic
+from ..reconcile.result import RunResult
+from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
+from ..trace.compare.traffic import TrafficEffects
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of
+
+
+class OpenResult(NamedTuple):
+    """The result of a check that still lacks its effects on connections."""
+
+    result: RunResult
+    context: RunContext
+
+    def complete(self, module: str, traffic: TrafficEffects | None) -> dict[str, Any]:
+        """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules."""
+        traffic = traffic or own_traffic(run_plan(self.result.plans, self.context), self.context)
+        result = with_traffic(self.result, traffic, self.context)
+        return {**result.to_json(findings_of(module, result)),
+                WARNINGS: [printable(text_of(warning)) for warning in self.context.warnings]}
 
 
 def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:
@@ -38,10 +56,14 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
 
 
 def module_result(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
-                  may_write: bool) -> dict[str, Any]:
-    """Return what ``run_module`` exits with. ``params``: the validated parameters. Raises ``WriteNeeded``."""
+                  may_write: bool, open_results: dict[str, OpenResult] | None = None) -> dict[str, Any]:
+    """Return what ``run_module`` exits with. ``params``: the validated parameters. Raises ``WriteNeeded``.
+
+    With ``open_results``, a check that finds changes is added there, and compares no traffic.
+    """
     warnings: list[str] = []
-    result, has_failed = outcome_of(partial(_run, definition, params, check_mode, warnings, may_write), params)
+    result, has_failed = outcome_of(partial(_run, definition, params, check_mode, warnings, may_write, open_results),
+                                    params)
     if has_failed:
         result["failed"] = True
     return {**result, WARNINGS: warnings}
@@ -51,7 +73,9 @@ def validated_run(module: str, options: Mapping[str, Any]) -> tuple[ModuleDefini
     """Return the definition of a module, and its parameters. The module has accepted these options before."""
     definition = definition_of(module)
     validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
-    return definition, validator.validate(options).validated_parameters
+    # The module has passed these checks on the node's own rules.
+    unchecked = {name: value for name, value in options.items() if name not in ("review", "refuse", "expect_plan")}
+    return definition, validator.validate(unchecked).validated_parameters
 
 
 def _future_node(options: ModuleOptions) -> CheckModeState | None:
@@ -62,12 +86,13 @@ def _future_node(options: ModuleOptions) -> CheckModeState | None:
 
 
 def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
-         warnings: list[str], may_write: bool = True) -> dict[str, Any]:
+         warnings: list[str], may_write: bool = True,
+         open_results: dict[str, OpenResult] | None = None) -> dict[str, Any]:
     options = definition.options.from_params(with_one_file(params), check_mode)
     _check_input(options)
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
-    context.may_write = may_write
+    context.may_write, context.with_traffic = may_write, open_results is None
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)
@@ -81,6 +106,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         raise _with_blanks(error, options) from None
     finally:
         warnings.extend(printable(text_of(warning)) for warning in context.warnings)
+    if open_results is not None and result.differences:
+        open_results[definition.name] = OpenResult(result, context)
     return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
 
 

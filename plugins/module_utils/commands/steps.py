@@ -13,6 +13,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -22,26 +23,28 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import is_followed_node
 from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
+from ..reconcile.result import edits_in, traffic_of_module
 from ..state_dir import StateDir
 from .module_exit import LOST_VALUE, WARNINGS, outcome_of
 from .rule_modules import definition_of, mode_after
-from .run_module import module_result
+from .run_module import OpenResult, module_result, validated_run
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
+_FAILED = {"failed": True}
 
 
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes_first": {"type": "bool"},
-                            "expectations": {"type": "raw"}}, supports_check_mode=True)
+                            "outlook": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run = _StepsRun(module.check_mode, module._diff)
     run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode)
+    outlook = run.compare_traffic(module.params["steps"], module.params["outlook"])
     module.exit_json(changed=False, step_results=run.results, kube_proxy_mode=run.proxy_mode,
-                     warnings_before_write=run.warnings_before_write,
-                     outlook=run.unchanged_outlook(module.params["expectations"]))
+                     warnings_before_write=run.warnings_before_write, outlook=outlook)
 
 
 class _StepsRun:
@@ -53,6 +56,7 @@ class _StepsRun:
         #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
         self.proxy_mode = ""
         self.warnings_before_write: list[str] = []
+        self._open_results: dict[str, OpenResult] = {}
 
     def run(self, steps: Sequence[_Step], writes_first: bool) -> None:
         """Fill ``results``."""
@@ -65,13 +69,29 @@ class _StepsRun:
             with suppress(Exception):
                 self._look(steps[1:])
 
-    def unchanged_outlook(self, expectations: Sequence[Any] | None) -> _Result | None:
-        """Return the outlook of a node that has expectations and no changes. That saves the daily run an execution."""
-        if not expectations or any(step.get("plan_sha256") or step.get("failed") for step in self.results.values()):
-            return None
+    def compare_traffic(self, steps: Sequence[_Step], request: Mapping[str, Any] | None) -> _Result | None:
+        """Give each checked module its effects. Return the outlook, if that saves comparisons or an execution.
+
+        ``request``: its arguments; None if some modules are missing. If several modules change, their traffic is
+        compared only together, and each gets the changes that it causes.
+        """
+        edits, outlook = edits_in(self.results), None
+        has_failed = any(step["module"] in MODULE_ORDER and self.results.get(step["name"], _FAILED).get("failed")
+                         for step in steps)
+        if request and not has_failed and (len(edits) > 1 or (request["expectations"] and not edits)):
+            outlook = self._outlook([step for step in steps if step["name"] in edits], request)
+        for module, result in self._open_results.items():
+            traffic = traffic_of_module(outlook, module) if outlook and module in edits else None
+            completed, is_error = outcome_of(partial(result.complete, module, traffic), {})
+            self.results[module] = {**completed, **_FAILED} if is_error else completed
+        return outlook
+
+    def _outlook(self, changing: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:
         from .outlook import outlook
 
-        result, has_failed = outcome_of(lambda: outlook([], expectations=expectations), {})
+        runs = [validated_run(step["module"], self._options(step)) for step in changing]
+        result, has_failed = outcome_of(partial(outlook, runs, bool(runs) and request["compares_all"],
+                                                request["expectations"], edits_in(self.results)), {})
         return None if has_failed else result
 
     def _look(self, steps: Sequence[_Step]) -> Sequence[_Step]:
@@ -129,7 +149,7 @@ class _StepsRun:
         if definition.has_services and not (self._is_check or may_write) and _has_new_cluster(definition.name, params):
             return None
         try:
-            return module_result(definition, params, self._is_check, may_write)
+            return module_result(definition, params, self._is_check, may_write, self._open_results)
         except WriteNeeded as stop:
             self.warnings_before_write += filter(None, stop.args)
             return None

@@ -43,17 +43,21 @@ def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoin
 def unreachable_frontends(ports: Mapping[str, Sequence[ServicePort]], options: ProxyOptions) -> Iterator[str]:
     """Yield a warning for each option that keeps clients from frontends. ``ports``: the service ports by family."""
     for family, of_family in ports.items():
-        networks = [network.text for network in options.nodeport_networks(family)
-                    if not ip_network(network.text).is_loopback]
-        has_address = any(family_of(text) == family and _is_reachable(text) for text in options.local_addresses)
-        if networks and has_address and not any(map(_is_reachable, options.nodeport_ips(family))):
-            yield (f"nodeport_addresses: this node has no address in {first_names(networks)}, so other hosts cannot "
-                   f"reach its {family} node ports. Add its network")
+        yield from _closed_node_ports(family, options)
         knows_pods = options.interface or any(parse_network(cidr).family == family for cidr in options.cidrs)
         local = sorted({_service(port) for port in of_family if port.external_policy_local and port.load_balancer_vips})
         if local and not knows_pods:
             yield (f"detect_local: no {family} network of pods is set, so pods reach the load balancer of "
                    f"{first_names(local)} only on nodes with an endpoint. Set its cidrs to the networks of the pods")
+
+
+def _closed_node_ports(family: str, options: ProxyOptions) -> Iterator[str]:
+    networks = [network.text for network in options.nodeport_networks(family)
+                if not ip_network(network.text).is_loopback]
+    has_address = any(family_of(text) == family and _is_reachable(text) for text in options.local_addresses)
+    if networks and has_address and not any(map(_is_reachable, options.nodeport_ips(family))):
+        yield (f"nodeport_addresses: this node has no address in {first_names(networks)}, so other hosts cannot reach "
+               f"its {family} node ports. Add its network")
 
 
 def _is_reachable(address: str) -> bool:

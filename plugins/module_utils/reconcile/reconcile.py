@@ -14,7 +14,7 @@ from ..finding import DRIFT, WARNING, Code, Finding
 from ..netfilter.errors import FlowError, NetfilterError
 from ..netfilter.kernel.conntrack import Flow, FlowSelector, find_flows
 from ..netfilter.kernel.programs import OtherProgram, describe
-from ..trace.compare.traffic import foreign_source_warnings, unfinished_of
+from ..trace.compare.traffic import TrafficEffects, foreign_source_warnings, unfinished_of
 from .context import RunContext
 from .dataplane import RunPlan
 from .differences import Differences
@@ -67,14 +67,8 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
                 return result
             differences = plan.differences() if plan else Differences(
                 cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
-        if not context.with_traffic:
-            return result._replace(differences=differences)
-        with timer.phase("traffic"):
-            traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of)
-        context.warnings += foreign_source_warnings(traffic)
-        if not traffic["complete"]:
-            summary = summary._replace(notes=[*summary.notes, f"Some effects are unknown: {unfinished_of(traffic)}"])
-        return result._replace(summary=summary, differences=differences, traffic=traffic)
+        result = result._replace(differences=differences)
+        return with_traffic(result, own_traffic(plan, context), context) if context.with_traffic else result
 
     writes = changed and not options.check_mode
     others = () if options.takeover else other_programs()
@@ -93,6 +87,21 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     with timer.phase("flows"):
         deleted = _delete_stale_flows(stale, context.cleaned_flows)
     return result if context.counts_flows_first else result._replace(flow_count=deleted)
+
+
+def own_traffic(plan: RunPlan, context: RunContext) -> TrafficEffects:
+    """Return what the plan of one module changes for connections."""
+    with context.timer.phase("traffic"):
+        return traffic_on(context.node, plan.rules_changes(), plan.service_of)
+
+
+def with_traffic(result: RunResult, traffic: TrafficEffects, context: RunContext) -> RunResult:
+    """Return the result of a check with its effects on connections. Their warnings are added to the context."""
+    context.warnings += foreign_source_warnings(traffic)
+    summary = result.summary
+    if summary and not traffic["complete"]:
+        summary = summary._replace(notes=[*summary.notes, f"Some effects are unknown: {unfinished_of(traffic)}"])
+    return result._replace(summary=summary, traffic=traffic)
 
 
 def _about_others(others: Sequence[OtherProgram]) -> Finding:

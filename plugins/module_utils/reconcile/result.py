@@ -5,14 +5,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
 from typing import Any, NamedTuple
 
 from ..finding import Finding, Message, text_of
 from ..netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ..netfilter.ipvs import join_port
 from ..netfilter.kernel.conntrack import FlowSelector
-from ..trace.compare.traffic import TrafficEffects
+from ..trace.compare.traffic import TrafficEffects, row_key
 from .dataplane import DataplanePlan, PlanSummary
 from .differences import Differences
 
@@ -22,6 +24,10 @@ SUMMARY = "summary"
 SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 #: And two more: ``RunResult.left_nodes``, and each warning about running programs with their names.
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
+#: And ``RunResult.removes_all``.
+REMOVES_ALL = "nodenet_removes_all"
+#: The result of :func:`edits_in`.
+ModuleEdits = Mapping[str, Mapping[str, Any]]
 #: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
 #: Its subjects are the programs that certainly run.
 OTHER_PROGRAM = "other-program"
@@ -66,6 +72,8 @@ class RunResult(NamedTuple):
     is_followed: bool = False
     #: In check mode: the Nodes that only the last run had, each with whether it is this host.
     left_nodes: Mapping[str, bool] = {}
+    #: In check mode: whether the module is to have no rules at all.
+    removes_all: bool = False
 
     @property
     def changed(self) -> bool:
@@ -81,7 +89,8 @@ class RunResult(NamedTuple):
     def _for_summary(self) -> dict[str, Any]:
         running = [[text_of(warning), list(warning.subject)] for warning in self.warnings
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
-        fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running}
+        fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
+                  REMOVES_ALL: self.removes_all}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:
@@ -107,6 +116,32 @@ class RunResult(NamedTuple):
         if findings is not None:
             fields["findings"] = [finding.to_json() for finding in findings]
         return {key: value for key, value in fields.items() if value is not None}
+
+
+def edits_in(results: Mapping[str, Mapping[str, Any]]) -> ModuleEdits:
+    """Return what the search for causes needs of the results of those modules that change rules, by module."""
+    return {name: {"options": result.get("option_changes") or [], "is_followed": bool(result.get("followed"))}
+            for name, result in results.items() if result.get("plan_sha256")}
+
+
+def traffic_of_module(outlook: Mapping[str, Any], module: str) -> TrafficEffects:
+    """Return the joint effect of all modules without the changes that are known to come only from other ones."""
+    traffic: TrafficEffects = copy(outlook["traffic"])
+    effects, owners = Counter(traffic["effects"]), outlook[CAUSES].get("rows", {})
+    for changes_key in ("changes", "unlisted"):
+        own = []
+        for change in outlook["traffic"].get(changes_key, ()):
+            modules = {cause[1] for part in owners.get(row_key(change), ()) for cause in part["causes"]}
+            if module in modules or not modules:
+                own.append(change)
+            else:
+                effects -= Counter(change["effects"])
+                traffic["count"] -= 1
+                traffic["losses"] -= change["loss"]
+        if changes_key in traffic:
+            traffic[changes_key] = own
+    traffic["effects"] = dict(effects)
+    return traffic
 
 
 def describe_flows(selectors: Iterable[FlowSelector]) -> list[dict[str, Any]]:

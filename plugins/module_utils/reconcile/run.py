@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from ..netfilter.kernel.repetition import renew_limit
 from ..netfilter.model import FAMILIES
 from .context import RunContext
-from .dataplane import Dataplane
+from .dataplane import Dataplane, DataplanePlan, RunPlan
 from .definition import PlanCheck
 from .reconcile import reconcile
 from .replacement import Replacement
@@ -47,8 +47,13 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
         plans = [plan] if removal is None else [plan, removal]
         check_plans(plans)
-        result = reconcile(Replacement(plan, removal, context) if removal else plan, dataplane.other_programs, context,
+        result = reconcile(run_plan(plans, context), dataplane.other_programs, context,
                            before_write, lambda written: after_write(written._replace(plans=plans)))
         return result._replace(plans=plans)
     finally:
         context.warnings[:] = dict.fromkeys((*dataplane.warnings, *context.warnings))
+
+
+def run_plan(plans: Sequence[DataplanePlan], context: RunContext) -> RunPlan:
+    """Return the plan of a run together with the removal of its rules from the other dataplane, if there is one."""
+    return Replacement(plans[0], plans[1], context) if any(plans[1:]) else plans[0]

@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
+from ..netfilter.model import CurrentSet
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ..node_state.check_mode import CheckModeState
 from ..node_state.state import NodeState
@@ -24,6 +25,14 @@ class PlannedState(CheckModeState):
         super().__init__()
         #: By address family and name.
         self.planned_tables: dict[tuple[str, str], NftTable] = {}
+        #: By name. None stands for a set that a plan removes.
+        self.planned_sets: dict[str, CurrentSet | None] = {}
+
+    def sets(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
+        """Return those of these ipsets that exist."""
+        names = tuple(names)
+        sets = {**super().sets(names, needed), **self.planned_sets}
+        return {name: ipset for name, ipset in sets.items() if ipset and name in names}
 
     def table(self, family: str, name: str) -> NftTable | None:
         """Return an nftables table; None if it does not exist."""
@@ -79,6 +88,7 @@ class WholeRun(JointChange):
         self.follow(plan)
         plan.hand_over(self.node)
         for change in self.changes:
+            self.node.planned_sets.update({name: change.after.find_set(name) for name in change.changed_sets})
             for name, table in change.after.tables.items():
                 if isinstance(table, NftTable) and (table.chains or name in change.before.tables):
                     self.node.planned_tables[change.after.family, name] = table

@@ -71,9 +71,9 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
     if problem := window.node_problem(modules.host, plan.results, modules):
         return plan, _refused(problem)
     has_gate = window.compares_losses or modules.needs_verdict
-    shows_expectations = is_summarised and bool(modules.expectations)
-    if needs_outlook or shows_expectations or (plan.changes_rules and (has_gate or is_summarised)):
-        plan = plan._replace(outlook=modules.outlook(plan.results, is_gate=has_gate and plan.changes_rules))
+    is_gate = has_gate and plan.changes_rules
+    if needs_outlook or is_gate or (is_summarised and (plan.changes_rules or modules.expectations)):
+        plan = plan._replace(outlook=modules.outlook(plan.results, is_gate))
     if not (plan.changes_rules and window.compares_losses):
         return plan, None
     if plan.outlook and plan.outlook.get("failed"):

@@ -56,6 +56,7 @@ class HostEvidence(NamedTuple):
     #: The new values of the options that select the addresses of node ports; empty if none is known to change.
     node_port_options: str = ""
     expectations: Sequence[ExpectationResult] = ()
+    is_retired: bool = False
 
     @classmethod
     def of(cls, modules: Sequence[ModuleResult], outlook: Mapping[str, Any] | None,
@@ -70,7 +71,13 @@ class HostEvidence(NamedTuple):
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
         return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options,
-                   list(_expectations(outlook, traffic)))
+                   list(_expectations(outlook, traffic)), is_retired(modules))
+
+
+def is_retired(modules: Sequence[ModuleResult]) -> bool:
+    """Return whether a run removes the rules of a node's Services, and those of all other modules that it has."""
+    return all(module.removes_all for module in modules) and any(
+        module.name == "kube_nat_chains" and module.plan_sha256 for module in modules)
 
 
 def _expectations(outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[ExpectationResult]:

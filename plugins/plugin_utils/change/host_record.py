@@ -83,7 +83,7 @@ class HostRecord:
     are_steps_known: bool = True
     #: By step. A write replaces all of them.
     results: dict[str, StepResult] = field(default_factory=dict)
-    #: The outlook of a host without changes, if the last execution has returned it.
+    #: The outlook, if the last execution has returned it.
     outlook: dict[str, Any] | None = None
     #: The time after which the results are too old for a later task, in seconds since 1970.
     expires: float = 0

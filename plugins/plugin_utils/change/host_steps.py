@@ -20,11 +20,13 @@ from ansible.utils.display import Display
 from ...module_utils.agent.installed_agent import AGENT_OUTDATED
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.messages import printable
+from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ...module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ..common.inner_action import load_action
 from ..common.node.python import NEWER_PYTHON, run_on_node
 from ..common.node.role_arguments import persist_arguments, prepare_arguments
 from ..common.node.rule_request import RuleRequest, RuleRequests
+from ..common.node.transfer import remote_state_dir
 from ..common.role_defaults import HOST_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
 from .host_record import STORED, HostRecord, StepResult, digest_of
@@ -67,18 +69,27 @@ def needs_persistence(variables: Variables) -> bool:
     return variables.read("node_state") == "present" or not variables.is_on("node_persistence")
 
 
+def with_cached_cluster(sent: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments that a module has got, for a second run on the node."""
+    arguments = dict(sent)
+    if sent.get("cluster_sha256") and sent.get("remote_src") is True:
+        # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
+        arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]
+    return arguments
+
+
 class HostSteps:
     """The steps of ``record``, whose results it keeps. Methods raise ``AnsibleError``."""
 
     def __init__(self, action: Any, variables: Variables, record: HostRecord,
                  module_options: Callable[[str, Variables], Options],
-                 expectations: Callable[[Mapping[str, Mapping[str, Any]]], list[Any] | None]) -> None:
+                 outlook_request: Callable[[Mapping[str, Mapping[str, Any]]], dict[str, Any] | None]) -> None:
         """``action``: the plugin of the task. ``module_options``: returns those of a module that changes rules.
 
-        ``expectations``: returns the request for the node, given the arguments of all modules.
+        ``outlook_request``: returns the arguments of an outlook, given those of all modules.
         """
         self._action, self._variables, self._record = action, variables, record
-        self._module_options, self._expectations = module_options, expectations
+        self._module_options, self._outlook_request = module_options, outlook_request
         self._outcomes: list[dict[str, Any]] = []
 
     def look(self, is_check: bool) -> None:
@@ -151,7 +162,8 @@ class HostSteps:
             requests = self._requests(action, options)
             steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
                      for step, request in requests.items()]
-            arguments = {"steps": steps, "writes_first": writes_first, **self._for_outlook(requests, is_check)}
+            arguments = {"steps": steps, "writes_first": writes_first,
+                         "outlook": self._for_outlook(requests) if is_check else None}
             outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
         finally:
             action._remove_tmp_path(action._connection._shell.tmpdir)
@@ -175,12 +187,18 @@ class HostSteps:
                                                     is_check or not is_module)
         return {}
 
-    def _for_outlook(self, requests: Mapping[str, RuleRequest], is_check: bool) -> dict[str, Any]:
-        """Return the argument with which a check of all modules also checks the expectations."""
-        modules = [step for step in self._record.steps if step in MODULE_ORDER]
-        if not (is_check and modules and requests.keys() >= set(modules)):
-            return {}
-        return {"expectations": self._expectations({module: requests[module].arguments for module in modules})}
+    def _for_outlook(self, requests: Mapping[str, RuleRequest]) -> dict[str, Any] | None:
+        """Return the arguments of the outlook; None unless an execution has all modules that may change rules."""
+        sent = {}
+        for module in filter(MODULE_ORDER.__contains__, self._record.steps):
+            known = self._record.results.get(module)
+            if module in requests:
+                sent[module] = requests[module].arguments
+            elif known and not (known.result.get("plan_sha256") or known.result.get("failed")):
+                sent[module] = with_cached_cluster(known.sent)
+            else:
+                return None
+        return None if sent.keys().isdisjoint(requests) else self._outlook_request(sent)
 
     def _requests(self, action: Any, options: dict[str, Options]) -> dict[str, RuleRequest]:
         """Send the files of the steps, up to one whose files are invalid. Raises its error if it is the first."""

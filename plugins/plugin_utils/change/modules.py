@@ -16,12 +16,10 @@ from ansible.utils.display import Display
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.expectations.expectation import Expectation
 from ...module_utils.expectations.results import EXPECTED, ExpectationResult, Grade
-from ...module_utils.reconcile.result import CAUSES
-from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ...module_utils.reconcile.result import CAUSES, edits_in
 from ..common.expect_variables import read_expectations
 from ..common.inner_action import load_action
 from ..common.node.python import run_on_node
-from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, prefix_of, task_options
@@ -30,7 +28,7 @@ from .floating_ips import places_by_objects
 from .gate import Gate
 from .host_export import HostExport
 from .host_record import STORED, HostRecord
-from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node
+from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
 from .losses import node_traffic
 from .review import with_options
 
@@ -66,7 +64,7 @@ class NodeModules:
             self._values["node_cluster"] = cluster
         self.variables = variables.of_values(self._values)
         self._demands = Demands(is_judged_later=True)
-        self._steps = HostSteps(action, self.variables, self.record, self._demanded, self._expectation_request)
+        self._steps = HostSteps(action, self.variables, self.record, self._demanded, self._outlook_request)
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
         #: The arguments that each module has got on the node.
@@ -113,8 +111,13 @@ class NodeModules:
         """Return whether the run has all modules and steps that the variables give the node."""
         return True
 
+    def _outlook_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
+        if any(arguments.get("saves") for arguments in sent.values()):
+            return None
+        return {"compares_all": self.needs_verdict, "expectations": self._expectation_request(sent)}
+
     def _expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> list[Any] | None:
-        if not self.expectations or not sent or any(arguments.get("saves") for arguments in sent.values()):
+        if not self.expectations or not sent:
             return None
         prepares = self._is_whole() and needs_prerequisites(self.variables)
         request = self._export.request(self.expectations, sent, prepares)
@@ -187,21 +190,19 @@ class NodeModules:
             return None
         outlook: dict[str, Any] = {}
         if not any(arguments.get("saves") for arguments in self.sent.values()):
-            outlook = self._read_outlook(changing, compares_all)
+            outlook = self._read_outlook(results, compares_all)
         if self.expectations and EXPECTED not in outlook:
             reason = error_of(outlook) or "saved rules cannot show it"
             outlook[EXPECTED] = [[*ExpectationResult(entry.text, entry.subject, int(Grade.UNKNOWN), bool(changing),
                                                      reason=reason)] for entry in self.expectations]
         return outlook or None
 
-    def _read_outlook(self, changing: list[str], compares_all: bool) -> dict[str, Any]:
+    def _read_outlook(self, results: Mapping[str, Mapping[str, Any]], compares_all: bool) -> dict[str, Any]:
         outlook = self.record.outlook
-        if changing or not outlook:
-            sent = {name: _for_outlook(arguments) for name, arguments in self.sent.items()}
-            # Alone, kube-proxy's rules change no entry, and their effects are known.
-            needs_plans = compares_all or self.expectations or changing != [KUBE_PROXY]
+        if not outlook or (compares_all and not self.needs_verdict):
+            sent, edits = {name: with_cached_cluster(values) for name, values in self.sent.items()}, edits_in(results)
             outlook = self.command(OUTLOOK, {
-                "runs": [{"module": name, "options": sent[name]} for name in changing if needs_plans],
+                "runs": [{"module": name, "options": sent[name]} for name in edits], "edits": edits,
                 "compares_all": compares_all, "expectations": self._expectation_request(sent)})
         if outlook.get("pods"):
             outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
@@ -209,23 +210,12 @@ class NodeModules:
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],
                     outlook: Mapping[str, Any] | None) -> dict[str, dict[str, Any]]:
-        """Return the results of ``run`` with that of ``commands/causes.py``, if a summary needs it.
-
-        This is an execution of its own, so that its failure changes nothing else.
-        """
-        changing = {name: result for name, result in results.items() if result.get("plan_sha256")}
-        if not changing or any(sent.get("saves") for sent in self.sent.values()):
+        """Return the results of ``run`` with that of ``commands/causes.py``, for a summary."""
+        first = next(iter(edits_in(results)), None)
+        if not first or any(sent.get("saves") for sent in self.sent.values()):
             return dict(results)
-        joint = (outlook or {}).get("traffic")
-        if len(changing) > 1 and not joint:
-            return dict(results)
-        causes = self.command("causes", {
-            **_edits_in(changing),
-            "runs": [{"module": name, "options": _for_outlook(self.sent[name])} for name in changing],
-            "is_joint": bool(joint), "compares_all": bool(joint and joint["complete"])})
-        if causes.get("failed"):
-            causes = {"unfinished": error_of(causes)}
-        first = next(iter(changing))
+        outlook = outlook or self._read_outlook(results, compares_all=False)
+        causes = outlook.get(CAUSES) or {"unfinished": error_of(outlook)}
         return {**results, first: {**results[first], CAUSES: causes}}
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -288,22 +278,6 @@ class NodeModules:
             return {"failed": True, "msg": error.message}
         self.facts.update(result.pop("ansible_facts", {}))
         return result
-
-
-def _edits_in(changing: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
-    """Return what the search for causes needs of the modules' results."""
-    return {"option_changes": {name: result.get("option_changes") or [] for name, result in changing.items()},
-            "followed": [name for name, result in changing.items() if result.get("followed")]}
-
-
-def _for_outlook(sent: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the arguments that a module has got, for a second run on the node."""
-    # The module has passed these checks on the node's own rules.
-    arguments = {name: value for name, value in sent.items() if name not in ("review", "refuse", "expect_plan")}
-    if sent.get("cluster_sha256") and sent.get("remote_src") is True:
-        # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
-        arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]
-    return arguments
 
 
 def task_result(results: Mapping[str, Mapping[str, Any]], facts: Mapping[str, Any]) -> dict[str, Any]:

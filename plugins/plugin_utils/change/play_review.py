@@ -143,11 +143,17 @@ class PlayReview:
 
     def show(self, fleet: Fleet, refusal: str) -> None:
         """Print the summary of a plan, and save it. This is the only place that prints a refusal."""
-        entries, play, last = format_entries(fleet), self.play, []
+        entries, play, pin = format_entries(fleet), self.play, ""
+        last: list[str] = []
         try:
-            last = save_review(fleet, play.report_folder, play.role) if play.report_folder else []
+            if play.report_folder:
+                last, pin = save_review(fleet, play.report_folder, play.role)
         except OSError as error:
             Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
+        if pin and refusal:
+            refusal = plan_failure_message(fleet, (), pin=pin)
+        elif pin:
+            last.append(f"To write exactly this, run the play or apply with: {pin}")
         red = {line for line, is_red in (*entries, (refusal, bool(refusal))) if is_red}
         show_report([*(line for line, _is_red in entries), "", *format_counts(fleet), *last,
                      *(["", refusal] if refusal else [])], red=red)

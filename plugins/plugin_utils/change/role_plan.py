@@ -44,8 +44,8 @@ def note_for_plan(role: RoleSteps, plan: NodePlan) -> None:
     _CLUSTERS.add(role.host, json.dumps(cluster) if cluster else "")
 
 
-def save_review(fleet: Fleet, folder: str, role: str) -> list[str]:
-    """Write the files of a review, and return the lines that name them. Raises ``OSError``."""
+def save_review(fleet: Fleet, folder: str, role: str) -> tuple[list[str], str]:
+    """Write the files of a review, and return the result of ``write_review``. Raises ``OSError``."""
     path = Path(folder).expanduser().resolve()
     try:
         snapshot = _shared_snapshot(list(fleet.hashes), path)

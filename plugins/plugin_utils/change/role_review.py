@@ -101,7 +101,7 @@ class HostReview:
             warn_about_window_variables(role.variables, has_changes=bool(changing))
         if self._is_check:
             return role.with_ansible_fields({"is_check": True})
-        changes_under_gate = has_modules and role.needs_verdict and bool(changing)
+        changes_under_gate = role.needs_verdict and bool(changing)
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
 
     def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:

@@ -23,6 +23,9 @@ from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
 from .proposal.remarks import Remark, RemarkLevel, Remarks
 
+#: The subject in the one exact name for all losses of nodes whose rules are removed.
+_REMOVAL = "removal"
+
 
 class Risk(TextEnum):
     """What a change does to connections that could work before."""
@@ -76,6 +79,15 @@ class Harm(NamedTuple):
     def key(self) -> str:
         """What a plan stores of a harm without connections."""
         return f"{self.subject}: {self.reason}"
+
+    def acceptances(self, evidence: HostEvidence) -> dict[str, set[LostGroup]]:
+        """Return the groups by subject, for each exact name that can accept the harm. A refusal prints the first."""
+        own = {self.subject: self.groups(evidence)}
+        if not evidence.is_retired:
+            return own
+        # Other nodes still have the Services. A floating IP or an expectation may depend on this one.
+        is_unique = not self.connections or any(change.floating_ip for change in self.connections)
+        return {_REMOVAL: {LostGroup(self.subject if is_unique else _REMOVAL)}, **own}
 
     def groups(self, evidence: HostEvidence) -> set[LostGroup]:
         """Return what an exact name must cover to accept the harm on a host."""
@@ -221,9 +233,12 @@ def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[li
             evidence, is_covered = hosts[host], False
             if harm.subject and evidence.gate.accepted:
                 bare = accepted[host].covering(harm.names)
-                exact = [accepted[host].covering_group(harm.subject, group, host) for group in harm.groups(evidence)]
-                used.update(bare, *exact)
-                is_covered = bool(bare) or all(exact)
+                used.update(bare)
+                is_covered = bool(bare)
+                for subject, groups in harm.acceptances(evidence).items():
+                    exact = [accepted[host].covering_group(subject, group, host) for group in groups]
+                    used.update(*exact)
+                    is_covered |= all(exact)
             is_shown = _is_shown(harm, evidence)
             ruling = Ruling.REPORTED
             if is_covered and is_shown:
@@ -250,13 +265,14 @@ def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> li
     harmed: dict[str, set[str]] = defaultdict(set)
     for harm in ruled:
         if harm.subject and harm.is_shown and harm.ruling != Ruling.REPORTED:
-            groups[harm.subject] |= harm.groups(hosts[harm.hosts[0]])
-            harmed[harm.subject].update(harm.hosts)
+            subject, its_groups = next(iter(harm.acceptances(hosts[harm.hosts[0]]).items()))
+            groups[subject] |= its_groups
+            harmed[subject].update(harm.hosts)
     names = []
     for subject, its_groups in groups.items():
         # A loss on all hosts that were read is also accepted on those of other batches.
         is_anywhere = len(harmed[subject]) == len(hosts) or any(group.moves_with_pods for group in its_groups)
-        names.append(exact_name(subject, its_groups, () if is_anywhere else harmed[subject]))
+        names.append(exact_name(subject, its_groups, () if is_anywhere and subject != _REMOVAL else harmed[subject]))
     return sorted(names)
 
 

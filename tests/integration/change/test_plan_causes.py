@@ -9,6 +9,7 @@ import re
 from contextlib import ExitStack
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
@@ -60,7 +61,7 @@ def test_an_option_and_a_replica_have_their_own_effects(host, tmp_path):
     plan.results["kube_nat_chains"][CAUSES] = {"unfinished": "timed out"}
     failed = fleet_of(plan, tmp_path)
     assert failed.verdict == fleet.verdict
-    assert lines(failed)[:2] == [lines(fleet)[0], f"{lines(fleet)[1]} (presumed cause)"]
+    assert lines(failed)[:2] == ["LOSS ? unknown cause: timed out node1", lines(fleet)[1]]
 
 
 def test_nftables_mode_names_the_address_that_closes(host, tmp_path):
@@ -166,6 +167,41 @@ def test_a_new_name_has_no_part_in_the_effect_of_an_option(host, tmp_path):
         "~ Service default/www: name default/web → default/www node1"]
 
 
+@pytest.mark.slow
+def test_a_new_pool_and_a_filter_for_the_only_uplink_are_no_loss(host, tmp_path):
+    def modules(*cidrs, **options):
+        return {"calico_masq": {**USUAL, "pools": [{"cidr": cidr, "masquerade": True} for cidr in cidrs], **options}}
+
+    host.ip("link", "del", "eth1")
+    new = modules("10.244.0.0/16", "10.245.0.0/16", interface_filter="eth0")
+    assert summary_of(host, tmp_path, modules("10.244.0.0/16"), new) == [
+        "~ calico_masq: interface_filter not set → eth0 node1", "+ pool 10.245.0.0/16: masqueraded node1",
+        "its addresses no longer count as the outside"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_the_pool_of_load_balancers_has_no_pods_but_may_have_other_hosts(host, tmp_path, mode):
+    pool = {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "balancers"},
+            "spec": {"cidr": "198.51.100.0/25", "allowedUses": ["LoadBalancer"]}}
+    old = {**node_ports("10.244.2.5", mode=mode), **blocked(cidrs=[], calico_version="3.30")}
+    new = {**old, "calico_masq": {**USUAL, "calico_version": "3.30", "pools": [pool]},
+           **blocked(calico_version="3.30")}
+    assert summary_of(host, tmp_path, old, new) == [
+        "+ pool 198.51.100.0/25: not masqueraded node1", "its addresses no longer count as the outside",
+        "+ blocked range 198.51.100.0/25 node1",
+        "Warning: it has no cluster IPs. Its Services keep working, but other hosts in it become unreachable",
+        "+ blocked range 10.96.0.0/12 node1", "unused addresses and ports are dropped, and Services keep working"]
+
+
+@pytest.mark.slow
+def test_a_search_that_runs_out_of_time_blames_no_edit(host, tmp_path, monkeypatch):
+    monkeypatch.setattr(causes, "_TIME_LIMIT", -1)
+    shown = summary_of(host, tmp_path, proxy("10.244.1.5"), proxy("10.244.1.6", nodeport_addresses=["192.0.2.0/24"]))
+    assert shown[0].startswith("LOSS ? unknown cause: the search took more than")
+    assert shown[-1] == "~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1"
+
+
 def sticky(address, timeouts):
     return proxy(services=[service(f"web{number}", clusterIP=f"10.96.0.{number}", sessionAffinity="ClientIP",
                                    sessionAffinityConfig={"clientIP": {"timeoutSeconds": seconds}})
@@ -204,7 +240,7 @@ def blocked(**options):
 @pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
 def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_path, endpoints):
     shown = summary_of(host, tmp_path, node_ports(*endpoints), node_ports(*endpoints, mode="nftables"))
-    assert shown[1:] == ["node ports close on localhost: default/web 30080, default/web 30443"][:len(endpoints)]
+    assert shown[1:] == ["node ports close on localhost: default/web 30080, 30443"][:len(endpoints)]
 
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
@@ -213,14 +249,14 @@ def test_node_port_addresses_only_close_ports_that_worked(host, tmp_path, mode, 
     old, new = (node_ports(*endpoints, mode=mode, nodeport_addresses=networks)
                 for networks in (["192.0.2.0/24", "172.20.0.0/24"], ["192.0.2.0/24"]))
     assert summary_of(host, tmp_path, old, new)[1:] == [
-        "node ports close on 172.20.0.11: default/web 30080, default/web 30443"][:len(endpoints)]
+        "node ports close on 172.20.0.11: default/web 30080, 30443"][:len(endpoints)]
 
 
 def test_node_port_addresses_and_a_traffic_policy_have_their_own_effects(host, tmp_path):
     assert summary_of(host, tmp_path, node_ports("10.244.2.5", policy="Cluster"),
                       node_ports("10.244.2.5", nodeport_addresses=["192.0.2.0/24"]))[:3] == [
         "LOSS ~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1",
-        "node ports close on localhost, 172.20.0.11: default/web 30080, default/web 30443",
+        "node ports close on localhost, 172.20.0.11: default/web 30080, 30443",
         "LOSS ~ Service default/web: externalTrafficPolicy Cluster → Local node1"]
 
 
@@ -250,7 +286,7 @@ def test_another_action_for_blocked_ranges_is_one_edit(host, tmp_path, dataplane
     assert "~ service_loop_block: action drop → reject node1" in shown
     assert "connections are rejected instead of dropped" in " ".join(shown)
     plan.results["service_loop_block"][CAUSES] = {"unfinished": "timed out"}
-    assert {entry.kind for entry in fleet_of(plan, tmp_path).entries} == {"option"}
+    assert {entry.kind for entry in fleet_of(plan, tmp_path).entries} == {"option", "unknown"}
     assert not [line for line in shown if line.startswith("~ blocked")]
 
 
@@ -336,8 +372,7 @@ def test_an_address_that_appears_before_the_search_blames_no_service(host, tmp_p
     host.ip("addr", "add", address, "dev", "eth1", "nodad")
     plan = NodePlan(edited.with_causes(results, None), None)
     (loss,) = [entry for entry in fleet_of(plan, tmp_path).entries if entry.is_loss]
-    assert loss.names == ["nodeport_addresses"]
-    assert ("presumed" in str(loss.effects)) == address.startswith("fd00")
+    assert loss.names == ["unknown cause" if address.startswith("fd00") else "nodeport_addresses"]
 
 
 @pytest.mark.slow

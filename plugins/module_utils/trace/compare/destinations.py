@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -15,7 +15,7 @@ from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..model.rules import ACCEPT, UNKNOWN
 from .address_names import AddressName, containing, describe_by_names
 from .difference import TrafficChange
-from .frontends import service_addresses
+from .frontends import cluster_ips, service_addresses
 from .traffic import RulesChange
 
 
@@ -40,7 +40,8 @@ class Destinations:
     """The destinations of one address family."""
 
     def __init__(self, rules: RulesChange) -> None:
-        self._rules, self._names = rules, rules.addresses.names
+        self._rules = rules
+        self._names = [name for name in rules.addresses.names if not self._is_pool_of_balancers(name)]
         self._ranges = [name for name in self._names if name.is_service_range]
         #: The names of all but ranges of service addresses.
         self.other_names = [name for name in self._names if not name.is_service_range]
@@ -62,6 +63,19 @@ class Destinations:
         """The addresses that Services have before or after the change."""
         rules = self._rules
         return union([rules.addresses.virtual, service_addresses(rules.before), service_addresses(rules.after)])
+
+    @cached_property
+    def _cluster_ips(self) -> Ranges:
+        return union([cluster_ips(self._rules.before), cluster_ips(self._rules.after)])
+
+    def _is_pool_of_balancers(self, name: AddressName) -> bool:
+        """Return whether a pool has addresses of Services, and no sign of pods. Calico's sets do not tell its use."""
+        if not name.is_inside or not self._has_services(name):
+            return False
+        rules, around = self._rules, self._rules.surroundings
+        in_use = union([rules.addresses.pods, around.own_pods, rules.before.local, self._cluster_ips])
+        has_endpoints = any(any(side.translations(name.addresses)) for side in (rules.before, rules.after))
+        return not (has_endpoints or intersect(name.addresses, in_use))
 
     def _has_services(self, name: AddressName) -> bool:
         return bool(intersect(name.addresses, self.of_services))
@@ -117,12 +131,29 @@ class Destinations:
             return self._of_range(name, text, bool(whole))._replace(wider=wider)
         return Place(text, _title(name, text, bool(whole)))
 
+    def without_frontends(self, change: TrafficChange, service: str) -> TrafficChange:
+        """Return a change of forwarded traffic without the addresses of Services and floating IPs, for a trace.
+
+        A merged change has all ports of these addresses, so its trace would pass the rules of each Service.
+        """
+        if service or is_translated(change):
+            return change
+        others = subtract(change.who.packets.destination, union([self.of_services, self.floating_ips]))
+        return change.restrict(DESTINATION, others) if others else change
+
+    def place_of_all(self, changes: Sequence[TrafficChange], service: str) -> Place:
+        """Return the destination of several equal changes together."""
+        addresses = union(change.who.packets.destination for change in changes)
+        return self.place(changes[0].restrict(DESTINATION, addresses), service)
+
     def _of_range(self, name: AddressName, text: str, is_most: bool) -> Place:
         """Return what no endpoint gets of a range. ``text``: its addresses. ``is_most``: they are most of it."""
         title = _title(name, text, is_most)
         if not self._has_services(name):
             return Place(text, title)
-        if subtract(name.addresses, self.without_hosts):
+        # Other hosts can share a network with load balancers.
+        may_have_hosts = subtract(name.addresses, self.of_services) and not intersect(name.addresses, self._cluster_ips)
+        if may_have_hosts or subtract(name.addresses, self.without_hosts):
             return Place(text, f"{title} except its Services")
         unused = "unused addresses and ports of the" if is_most else "unused ports of"
         return Place(text, f"{unused} {title}", is_unused=True)

@@ -116,10 +116,14 @@ def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_nod
                 yield TrafficChange(destination.rule, from_node, part, old_shares, new_shares)
 
 
+def has_few_ports(change: TrafficChange) -> bool:
+    """Return whether a change has few enough ports to be about Services."""
+    return sum(end - first for first, end in intervals(change.who.packets.destination_port)) <= _MOST_STOPPED_PORTS
+
+
 def by_port(change: TrafficChange) -> list[TrafficChange]:
     """Divide a change by protocol and port, if it has few enough ports to be about Services."""
-    ports = sum(end - first for first, end in intervals(change.who.packets.destination_port))
-    if ports > _MOST_STOPPED_PORTS:
+    if not has_few_ports(change):
         return [change]
     return [change._replace(who=part) for part in _by_service_port(change.who, _MOST_STOPPED_PORTS)]
 

@@ -8,11 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
+from ...netfilter.nftables.model import NftTable
 from ...text_enum import TextEnum
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Packets
 from ..model.ranges import ANY, Ranges, intersect, single, union
 from .affected import Destination, matching
+from .pools import by_addresses
 
 _PROXY_TABLE = "kube-proxy"
 _PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES")
@@ -33,6 +35,15 @@ def service_addresses(rules: RuleSet) -> Ranges:
                  if chain in _PROXY_CHAINS or (table.endswith(_PROXY_TABLE) and chain != "masquerading")
                  for rule in texts}
     return union(single(address) for address in addresses if address is not None)
+
+
+def cluster_ips(rules: RuleSet) -> Ranges:
+    """Return the cluster IPs. In the table filter, KUBE-SERVICES has only those that lack endpoints."""
+    table = rules.tables.get(_PROXY_TABLE)
+    in_set = table.sets["cluster-ips"].elements if isinstance(table, NftTable) and "cluster-ips" in table.sets else ()
+    addresses = {model.destination(rule) for name, model in rules.models.items()
+                 for rule in model.chains.get("KUBE-SERVICES", ()) if name.startswith("filter") or "cluster IP" in rule}
+    return union([*by_addresses(in_set), *(single(address) for address in addresses if address is not None)])
 
 
 def has_proxy_rules(rules: RuleSet) -> bool:

@@ -15,7 +15,7 @@ from ..evaluate.path import trace
 from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.describe import describe_interfaces
-from ..model.packets import SOURCE
+from ..model.packets import DESTINATION, SOURCE
 from ..model.ranges import ANY, Ranges, interface_names, intersect, only, subtract, union
 from ..model.rules import UNKNOWN
 from .classes import Outcome, PacketClass, Shares, changed_classes
@@ -39,12 +39,14 @@ def on_exits(changes: Sequence[TrafficChange], rules: RulesChange, summaries: Su
                 allowed and _is_off_route(change, change.after, rules.after, rules, summaries)):
             continue
         if had_filter and effects(change.before, change.after) == (Effect.MASQUERADED,):
-            if _remains(Effect.MASQUERADED, change, exits, rules, summaries):
-                yield change
-        elif not (allowed and _ends_masquerading(change)) or _remains(
-                Effect.UNMASQUERADED, change, exits or allowed, rules, summaries):
+            yield from _remaining(Effect.MASQUERADED, change, exits, rules, summaries)
+        elif not (allowed and _ends_masquerading(change)):
             yield change
-        elif not exits:
+        elif exits:
+            yield from _remaining(Effect.UNMASQUERADED, change, exits, rules, summaries)
+        elif _remaining(Effect.UNMASQUERADED, change, allowed, rules, summaries):
+            yield change
+        else:
             yield change._replace(after={Outcome(UNKNOWN): 1.0})
 
 
@@ -84,11 +86,15 @@ class FilterChange:
         if not names or old == new:
             return [(change, "")]
         classes = _classes_on(self._kept, change, self._rules, self._summaries) if self._kept else ()
-        everywhere = union(who.packets.source for who, before, after in classes
-                           if (_masquerading(before), _masquerading(after)) == (old, new))
-        clients = change.who.packets.source
-        parts = (intersect(clients, everywhere), ""), (subtract(clients, everywhere), describe_interfaces(names))
-        return [(change.restrict(SOURCE, sources), text) for sources, text in parts if sources]
+        everywhere = _parts(change, [who for who, before, after in classes
+                                     if (_masquerading(before), _masquerading(after)) == (old, new)])
+        sources, destinations = change.who.packets.source, change.who.packets.destination
+        limited = [part.restrict(DESTINATION, subtract(destinations, part.who.packets.destination))
+                   for part in everywhere]
+        other_sources = subtract(sources, union(part.who.packets.source for part in everywhere))
+        limited.append(change.restrict(SOURCE, other_sources))
+        return [*((part, "") for part in everywhere),
+                *((part, describe_interfaces(names)) for part in limited if all(part.who.packets))]
 
 
 def _masquerading(shares: Shares) -> set[bool]:
@@ -106,11 +112,20 @@ def _ends_masquerading(change: TrafficChange) -> bool:
     return Effect.UNMASQUERADED in effects(change.before, change.after)
 
 
-def _remains(effect: Effect, change: TrafficChange, interfaces: Ranges, rules: RulesChange,
-             summaries: Summaries) -> bool:
-    """Return whether the connections that leave on these interfaces have an effect, too."""
-    return any(effect in effects(before, after)
-               for _who, before, after in _classes_on(interfaces, change, rules, summaries))
+def _remaining(effect: Effect, change: TrafficChange, interfaces: Ranges, rules: RulesChange,
+               summaries: Summaries) -> list[TrafficChange]:
+    """Return the parts of a change that also have an effect if the connections leave on these interfaces."""
+    return _parts(change, [who for who, before, after in _classes_on(interfaces, change, rules, summaries)
+                           if effect in effects(before, after)])
+
+
+def _parts(change: TrafficChange, classes: Sequence[PacketClass]) -> list[TrafficChange]:
+    """Return a change for only the sources and destinations of some classes."""
+    by_source: dict[Ranges, list[Ranges]] = {}
+    for who in classes:
+        by_source.setdefault(who.packets.source, []).append(who.packets.destination)
+    return [change.restrict(SOURCE, source).restrict(DESTINATION, union(destinations))
+            for source, destinations in by_source.items()]
 
 
 def _classes_on(interfaces: Ranges, change: TrafficChange, rules: RulesChange,

@@ -16,7 +16,7 @@ from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.describe import LOCALHOST, THIS_NODE, describe_addresses, describe_protocol, describe_sources
 from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget
-from ..model.packets import DESTINATION, SOURCE, Packets
+from ..model.packets import SOURCE, Packets
 from ..model.ranges import Ranges, complement, intersect, intervals, only, subtract, union
 from ..model.values import LOOPBACK
 from .address_names import describe_by_names
@@ -35,7 +35,8 @@ from .restrictions import LiftJudge
 from .service_names import ServiceNames
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
 
-_MAX_CHANGES = 100
+#: The number of rows in ``changes``, and that of the harmless rows of Services that a summary gets.
+_MAX_CHANGES, _MAX_SUMMARISED = 100, 400
 
 
 class Row(NamedTuple):
@@ -141,7 +142,12 @@ def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
     ``service_of`` returns the service that a rule names; empty if it names none. ``limit``: how many destinations are
     compared in each address family.
     """
-    rows, comparisons, error = compared_rows(changes, service_of, limit, budget)
+    return describe_rows(*compared_rows(changes, service_of, limit, budget))
+
+
+def describe_rows(rows: Sequence[tuple[Row, RowContent]], comparisons: Sequence[_Comparison],
+                  error: str) -> TrafficEffects:
+    """Return the field ``traffic`` for the result of :func:`compared_rows`."""
     described = [describe_row(row, content) for row, content in rows[:_MAX_CHANGES]]
     unlisted = [describe_row(*pair, has_chains=False) for pair in listed_rows(rows)[_MAX_CHANGES:]]
     unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), error)
@@ -171,10 +177,12 @@ def compared_rows(changes: Iterable[RulesChange], service_of: Callable[[str], st
 
 
 def listed_rows(rows: Sequence[tuple[Row, RowContent]]) -> list[tuple[Row, RowContent]]:
-    """Return the first rows, and those of the others that a verdict or a warning needs."""
-    return [*rows[:_MAX_CHANGES], *((row, content) for row, content in rows[_MAX_CHANGES:]
-                                    if content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects
-                                    or any(content.warning_fields(row.service).values()))]
+    """Return the first rows, the first ones without a Service, and all that a verdict or a warning needs."""
+    forwarded = set([row for row, _content in rows if not row.service][:_MAX_CHANGES])
+    return [*rows[:_MAX_SUMMARISED], *(
+        (row, content) for row, content in rows[_MAX_SUMMARISED:]
+        if row in forwarded or content.is_loss or content.floating_ip or Effect.UNKNOWN in row.effects
+        or any(content.warning_fields(row.service).values()))]
 
 
 def _rows(comparison: _Comparison) -> dict[Row, list[TrafficChange]]:
@@ -212,9 +220,7 @@ def _join_parts(rows: dict[Row, list[TrafficChange]], destinations: Destinations
             parts.setdefault(row._replace(place=row.place.wider), []).append(row)
     for whole, its_parts in parts.items():
         changes = [change for row in its_parts for change in rows[row]]
-        addresses = union(change.who.packets.destination for change in changes)
-        together = changes[0].restrict(DESTINATION, addresses)
-        if whole in rows or destinations.place(together, whole.service) == whole.place:
+        if whole in rows or destinations.place_of_all(changes, whole.service) == whole.place:
             rows.setdefault(whole, []).extend(changes)
             for row in its_parts:
                 del rows[row]
@@ -268,7 +274,8 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
     comparison, changes, _failing = content
     rules, first = comparison.rules, changes[0]
     old, new = comparison.sides(first, row.place)
-    before, after = (side.outcomes(chains_by_receiver(comparison.trace(side.rules, first.who.packets, first.from_node))
+    packets = comparison.destinations.without_frontends(first, row.service).who.packets
+    before, after = (side.outcomes(chains_by_receiver(comparison.trace(side.rules, packets, first.from_node))
                                    if has_chains else {}) for side in (old, new))
     if len(changes) > 1:
         _note_masqueraded_clients(rules, before, [(change, change.before) for change in changes])

@@ -12,7 +12,7 @@ from ..evaluate.rule_set import RuleSet
 from ..model.packets import DESTINATION, Packets
 from ..model.ranges import Ranges, only, single, subtract, union
 from .destinations import Destinations, is_translated
-from .difference import TrafficChange, by_port
+from .difference import TrafficChange, by_port, has_few_ports
 from .traffic import RulesChange
 
 
@@ -55,7 +55,9 @@ class ServiceNames:
         return is_translated(change) or not subtract(packets.destination, self._frontends)
 
     def _named(self, change: TrafficChange) -> tuple[TrafficChange, str]:
-        service = self._service_of(change.rule) or (self._service_on_path(change) if self._has_services else "")
+        service = self._service_of(change.rule)
+        if not service and self._has_services and (is_translated(change) or has_few_ports(change)):
+            service = self._service_on_path(change)
         if service and not self._goes_to_frontend(change):
             # The rule of a node port has selected these connections by their port, but they pass the node.
             return change._replace(rule=""), ""

@@ -16,8 +16,6 @@ from .surroundings import Surroundings
 
 #: The label of connections to a port of the node that an endpoint no longer gets.
 PORT_CLOSES = "the port closes"
-#: The causes of a change are found for each of its effects. Those of a loss are found once, under this name.
-LOSS = "loss"
 
 
 class KnownAddresses(NamedTuple):
@@ -47,7 +45,7 @@ class RulesChange(NamedTuple):
 
 
 class _UnlistedChanges(TypedDict, total=False):
-    #: Those beyond the limit of ``changes`` that a verdict needs. Their outcomes have no chains.
+    #: Those beyond the limit of ``changes`` that a verdict or a summary needs. Their outcomes have no chains.
     unlisted: list[dict[str, Any]]
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.felix.address_names import POOLS
+from ....module_utils.trace.compare.effects import STOPS
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
@@ -16,7 +17,7 @@ from ...common.report.values import first_of
 from ..evidence import Outlook
 from ..floating_ips import FleetFloatingIP
 from ..verdict import Risk, Verdict
-from .causes import CausedChange, Edit
+from .causes import WITHOUT_PODS, CausedChange, Edit
 from .change_warnings import lift_warnings, warnings_of
 from .effect_lines import effect_lines
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
@@ -79,7 +80,7 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
         effects.insert(0, _own_line(_pool_loss(edit, own), own, hosts))
     elif sign == ADDED and any(_is_beyond(edit.name, outlook.before.get(POOLS, ())) for outlook in outlooks.values()):
         effects.append(EffectLine("its addresses no longer count as the outside"))
-    if sign == ADDED:
+    if sign == ADDED and edit.detail != WITHOUT_PODS:
         warnings += _outside_cluster_cidr(edit.name, outlooks.values())
     return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name])
 
@@ -95,6 +96,16 @@ def _is_forwarded(row: CausedChange) -> bool:
     return not (row.change.service or row.change.floating_ip)
 
 
+def _may_stop_hosts(row: CausedChange) -> bool:
+    return _is_forwarded(row) and not row.change.is_unused and not STOPS.isdisjoint(row.change.effects)
+
+
+def _range_warnings(sign: str, rows: Sequence[CausedChange]) -> list[str]:
+    if sign == ADDED and any(map(_may_stop_hosts, rows)):
+        return ["it has no cluster IPs. Its Services keep working, but other hosts in it become unreachable"]
+    return lift_warnings([row.change for row in rows], EntryKind.RANGE) if sign == REMOVED else []
+
+
 def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange]) -> Entry:
     """Return the entry for a blocked range."""
     sign, detail = _values(edit, _STOPPED)
@@ -105,7 +116,7 @@ def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange]) 
         effects.insert(0, _own_line(f"forwarded traffic to it is {result}", own, hosts))
     elif sign == ADDED and not lost and any(row.change.is_unused for row in rows):
         effects.append(EffectLine(f"unused addresses and ports are {result}, and Services keep working"))
-    warnings = lift_warnings([row.change for row in rows], edit.kind) if sign == REMOVED else []
+    warnings = [] if own else _range_warnings(sign, rows)
     return Entry(edit.kind, edit.title, hosts, detail if sign == CHANGED else "", sign, effects, warnings,
                  names=[edit.name], subjects=[edit.name])
 

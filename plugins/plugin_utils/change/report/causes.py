@@ -3,8 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Puts each changed connection of a host under the edits that cause it.
 
-``module_utils/commands/causes.py`` finds the causes on the node. Without its result, a connection stands under the
-Service or the entry that it is about. No connection is left out, and none changes whether it is a loss.
+``module_utils/commands/causes.py`` finds the causes on the node. A cause is the kind of a patch, its module, and the
+name of an option, a Service or an entry. ``rows`` has the parts of each change with their causes, unless a single patch
+is the cause ``of_all_rows``. If the search is ``unfinished``, no effect stands below an edit.
+
+Previews and ``plan_report`` have no search. There, a connection stands under the Service or the entry that it is about.
+No connection is left out, and none changes whether it is a loss.
 """
 
 from __future__ import annotations
@@ -12,15 +16,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.commands.patches import DRIFT, OPTION, STATE, UNRECORDED
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
-from ....module_utils.trace.compare.traffic import LOSS
 from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
 from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult
-from ...common.report.traffic import Change, Outcome, Traffic
+from ...common.report.traffic import Change, Outcome, Traffic, read_change
 from ..evidence import Outlook
 from .entries import EntryKind
 
@@ -52,7 +56,10 @@ class Edit(NamedTuple):
         return f"{self.kind.value} {self.name}" if self.kind in (*_ENTRIES, EntryKind.SERVICE) else self.name
 
 
-_DRIFT = Edit(EntryKind.DRIFT, "drift", detail="no edit explains these effects of repairing the rules")
+_DRIFT = Edit(EntryKind.DRIFT, "drift", detail="the rules differ from those of the last run, and are repaired")
+_NO_RECORD = "drift, or an edit whose old value is unknown"
+#: The detail of a pool for load balancers.
+WITHOUT_PODS = "without pods"
 
 
 class CausedChange(NamedTuple):
@@ -64,6 +71,8 @@ class CausedChange(NamedTuple):
     #: Names the other edits that it needs, or says that the cause is not certain.
     note: str = ""
     is_of_option: bool = False
+    #: The number of Services of the host; 0 if it is unknown.
+    service_count: int = 0
 
 
 class HostEdits:
@@ -78,15 +87,22 @@ class HostEdits:
         #: The result of ``service_edits``; None if the old objects are unknown.
         self.services: Mapping[str, Any] | None = self._search.get("services")
         self._service_names = _present_names(self.services or {})
-        self._options = {(module.name, option["name"]): _option_edit(module.name, option)
-                         for module in modules for option in module.option_changes}
+        #: Chain and text of the rules that no run has written.
+        self.stray_rules: Sequence[Sequence[str]] = self._search.get("stray_rules", ())
+        self._options = _option_edits(modules)
         self._entries: dict[str, list[Edit]] = {}
         #: The changed entries that are not edited. An option or drift is their cause.
         self.unedited: set[tuple[EntryKind, str]] = set()
+        if outlook:
+            self._add_entries(outlook)
+
+    def _add_entries(self, outlook: Outlook) -> None:
         for kind, (key, module_name) in _ENTRIES.items():
-            for name, old, new in outlook.changes(key) if outlook else ():
+            for name, old, new in outlook.changes(key):
                 if self._is_edited(module_name, name, None not in (old, new)):
                     edit = Edit(kind, name) if kind == EntryKind.FLOATING_IP else Edit(kind, name, old, new)
+                    if kind == EntryKind.POOL and name in self._search.get("balancer_pools", ()):
+                        edit = edit._replace(detail=WITHOUT_PODS)
                     self._entries.setdefault(name, []).append(edit)
                 else:
                     self.unedited.add((kind, name))
@@ -104,19 +120,35 @@ class HostEdits:
             # A plan for current endpoints lists their movement separately.
             if any(field[0] not in OF_PODS for field in fields) or (self.is_cut_short and not proxy[0].review):
                 edits.append(Edit(EntryKind.SERVICE, name))
-        return edits
+        return [*edits, _DRIFT] if self.stray_rules else edits
 
     def caused_changes(self) -> Iterator[tuple[Edit, CausedChange]]:
         """Yield each change with each of its edits."""
-        for change in self.traffic.known_changes if self.traffic else ():
-            by_aspect = self._search.get("rows", {}).get(change.key, {})
-            effects: dict[tuple[Edit, str], list[str]] = {}
-            for effect in change.effects:
-                for cause in self._causes(change, by_aspect.get(LOSS if change.is_loss else effect)):
-                    effects.setdefault(cause, []).append(effect)
-            for (edit, note), its_effects in effects.items():
+        for whole in self.traffic.known_changes if self.traffic else ():
+            effects: dict[tuple[Edit, str, Change], list[str]] = {}
+            for change, its_effects, causes in self._parts(whole):
+                for edit, note in causes:
+                    effects.setdefault((edit, note, change), []).extend(its_effects)
+            for (edit, note, change), its_effects in effects.items():
                 own = change._replace(effects=tuple(its_effects), node_addresses=self._node_addresses(edit, change))
-                yield edit, CausedChange(self.host, own, note, edit.kind == EntryKind.OPTION)
+                yield edit, CausedChange(self.host, own, note, edit.kind == EntryKind.OPTION,
+                                         self._search.get("service_count", 0))
+
+    def _parts(self, whole: Change) -> Iterator[tuple[Change, Sequence[str], list[tuple[Edit, str]]]]:
+        """Yield the parts of a change, each with some of its effects, and with their edits and notes."""
+        search = self._search
+        if "of_all_rows" in search:
+            yield whole, whole.effects, self._caused_by(whole, [search["of_all_rows"]])
+        elif whole.key in search.get("rows", ()):
+            for owned in search["rows"][whole.key]:
+                part = whole
+                if owned["part"]:
+                    part = read_change(owned["part"])._replace(is_loss=whole.is_loss, entries=whole.entries)
+                yield part, owned["effects"], self._caused_by(part, owned["causes"])
+        elif "rows" in search or "unfinished" in search:
+            yield whole, whole.effects, self._caused_by(whole, [])
+        else:
+            yield whole, whole.effects, self._presumed(whole)
 
     def _node_addresses(self, edit: Edit, change: Change) -> tuple[str, ...]:
         """Return the addresses on which an edit opens or closes a node port."""
@@ -134,37 +166,34 @@ class HostEdits:
         if has_other_value and module == "service_loop_block" and (module, "action") in self._options:
             # The action is the only value of a range.
             return False
-        if module not in self._search.get("known", ()) or self._search.get("unfinished"):
-            return True
-        return module in self._search.get("entries", {}).get(entry, [module])
+        return [module, entry] in self._search.get("edited_entries", [[module, entry]])
 
-    def _causes(self, change: Change, search: Mapping[str, Any] | None) -> list[tuple[Edit, str]]:
-        edits = list(dict.fromkeys(edit for cause in (search or {}).get("causes", ())
-                                   for edit in self._edits_of(change, *cause)))
-        if search and edits and search["needs_all"]:
-            return [(edit, _together(edit, edits)) for edit in edits]
-        if edits := edits or self._subjects(change):
+    def _caused_by(self, change: Change, causes: Sequence[Sequence[str]]) -> list[tuple[Edit, str]]:
+        edits = list(dict.fromkeys(edit for cause in causes for edit in self._edits_of(change, *cause)))
+        if not edits:
+            return [(_unknown(self._search.get("unfinished") or "the node may have changed while it was read"), "")]
+        return [(edit, _together(edit, edits)) for edit in edits]
+
+    def _presumed(self, change: Change) -> list[tuple[Edit, str]]:
+        """Return the edits without a search. A preview has no drift, so its only option is certain."""
+        if edits := self._subjects(change):
             return [(edit, "") for edit in edits]
-        return self._presumed() if self._options and search is None else [(self._unexplained(), "")]
-
-    def _presumed(self) -> list[tuple[Edit, str]]:
-        """Return the options. A preview has no drift, so its only option is certain."""
         note = "" if self._is_preview and len(self._options) == 1 else "presumed cause"
-        return [(edit, note) for edit in self._options.values()]
+        return [(edit, note) for edit in self._options.values()] or [(self._unexplained(), "")]
 
     def _edits_of(self, change: Change, kind: str, module: str, name: str) -> list[Edit]:
         """Return the edits for a cause that the node has found."""
-        if kind == "option":
-            return [self._options[module, name]]
-        if kind == "entry":
-            edits = [edit for edit in self._entries.get(name, ()) if _ENTRIES[edit.kind][1] == module]
-            return edits if module else self._entry_edits(change, name)
-        if module == "kube_nat_chains" and change.service_name in self._service_names:
-            return [self._service_edit(change.service_name)]
-        if kind == "service":
-            return [self._service_edit(name)]
-        sharing = self._with_same_pod(change) if module == "kube_nat_chains" else []
-        return sharing or [Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))]
+        if kind == DRIFT:
+            return [_DRIFT]
+        if kind in (OPTION, STATE):
+            return [self._options[module, name or STATE]]
+        edits = [edit for edit in self._entries.get(name, ()) if _ENTRIES[edit.kind][1] == module]
+        if module == "kube_nat_chains":
+            is_edited = kind == UNRECORDED or change.service_name in self._service_names
+            service = (is_edited and change.service_name) or name
+            edits = [self._service_edit(service)] if service else self._with_same_pod(change)
+        other_objects = Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))
+        return edits or [_unknown(_NO_RECORD) if kind == UNRECORDED else other_objects]
 
     def _service_edit(self, name: str) -> Edit:
         return Edit(EntryKind.SERVICE, self._service_names.get(name, name))
@@ -207,8 +236,7 @@ class HostEdits:
         else:
             is_edited = bool(change.service) and not self._has_same_objects() and not (
                 change.node_addresses and change.frontend == FrontendChange.KEPT)
-        if self._options and change.frontend in ("", FrontendChange.KEPT) and change.key not in self._search.get(
-                "rows", ()):
+        if self._options and change.frontend in ("", FrontendChange.KEPT) and "rows" not in self._search:
             is_edited = is_edited and not (change.node_addresses or OF_SOURCES.issuperset(change.effects))
         return is_edited
 
@@ -216,14 +244,14 @@ class HostEdits:
         return any(module.has_same_objects for module in self.changing if module.name == "kube_nat_chains")
 
     def _unexplained(self) -> Edit:
-        if reason := self._search.get("unfinished"):
-            return Edit(EntryKind.UNKNOWN, "unknown cause", detail=reason)
         if self._is_preview:
             return Edit(EntryKind.OBJECT, "objects of the cluster")
-        known = self._search.get("known", ())
-        if all(module.name in known or module.has_same_objects for module in self.changing if module.plan_sha256):
-            return _DRIFT
-        return Edit(EntryKind.UNKNOWN, "unknown cause", detail="drift, or an edit whose old value is unknown")
+        has_same_objects = all(module.has_same_objects for module in self.changing if module.plan_sha256)
+        return _DRIFT if has_same_objects else _unknown(_NO_RECORD)
+
+
+def _unknown(reason: str) -> Edit:
+    return Edit(EntryKind.UNKNOWN, "unknown cause", detail=reason)
 
 
 def _present_names(services: Mapping[str, Any]) -> dict[str, str]:
@@ -243,6 +271,16 @@ def _together(edit: Edit, edits: Sequence[Edit]) -> str:
     names = [other.detail or other.title for other in edits
              if other != edit and (other.kind != edit.kind or edit.kind == EntryKind.OPTION)]
     return f"together with {', '.join(names)}" if names else ""
+
+
+def _option_edits(modules: Sequence[ModuleResult]) -> dict[tuple[str, str], Edit]:
+    """Return the edits by module and option."""
+    edits = {(module.name, option["name"]): _option_edit(module.name, option)
+             for module in modules for option in module.option_changes}
+    for module in modules:
+        if module.removes_all and module.plan_sha256:
+            edits[module.name, STATE] = Edit(EntryKind.OPTION, module.name, "present", "absent", STATE)
+    return edits
 
 
 def _option_edit(module: str, option: Mapping[str, Any]) -> Edit:

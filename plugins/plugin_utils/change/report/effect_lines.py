@@ -20,16 +20,15 @@ from ...common.report.traffic import Change, Outcome
 from ..preview.placeholders import MARK
 from .causes import CausedChange
 from .entries import EffectLine
+from .line_ends import MAX_TARGETS, join_frontends, join_names
 
 IS_ADDED, _REMOVED = "added", "removed"
-#: A line names so many targets, and so many addresses of nodes one by one.
-_MAX_TARGETS, _MAX_ADDRESSES = 6, 4
-_many_pools = re.compile(r"(?:pods of the pool [^ ,]+, ){2,}pods of the pool [^ ,]+(?=,|$)")
-#: The exceptions of one kind of client, if another kind follows.
-_exceptions = re.compile(r"except .*?(?=, (?:pods|the outside|this node))")
+#: A line names so many addresses of nodes one by one.
+_MAX_ADDRESSES = 4
 #: The end of the text of a change that the rules alone do not decide.
 _condition = re.compile(r"\((depends on .*)\)$")
 _UNUSED = "unused addresses and ports of the blocked range"
+_ALL_OTHERS = ("other hosts", "pods, outside")
 _LINK_LOCAL = "169.254."
 #: The chains in which kube-proxy refuses a frontend that lacks endpoints.
 _WITHOUT_ENDPOINTS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "service-endpoints-check", "nodeport-endpoints-check",
@@ -55,6 +54,8 @@ class _Phrase(NamedTuple):
     #: Whether only some clients have the effect.
     has_clients: bool
     is_of_services: bool
+    #: Whether its targets are texts such as ``pods of the pool A to the outside``.
+    begins_with_clients: bool
 
 
 def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_services: bool = True,
@@ -68,14 +69,21 @@ def effect_lines(rows: Sequence[CausedChange], hosts: Collection[str], names_ser
     by_phrase: dict[_Phrase, dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
         for text, names_clients in _phrases(row.change, without):
-            has_clients = names_clients and row.change.source not in ("anywhere", "any")
-            phrase = _Phrase(text, row.change.is_loss, _note(row), has_clients, bool(row.change.service))
+            phrase = _phrase_of(row, text, names_clients)
             for target in _targets(row.change, names_services):
                 # Some clients of a removed frontend can have failed already, and a node port can end only on localhost.
                 if text != _REMOVED or (row.host, target) not in used:
                     by_phrase[phrase][target].append(row)
     lines = [line for phrase, by_target in by_phrase.items() for line in _lines(phrase, by_target, hosts)]
     return sorted(lines, key=lambda line: not line.is_loss)
+
+
+def _phrase_of(row: CausedChange, text: str, names_clients: bool) -> _Phrase:
+    change = row.change
+    # A node forwards only the packets of others.
+    is_everybody = change.source in ("anywhere", "any") or (not change.service and change.source in _ALL_OTHERS)
+    return _Phrase(text, change.is_loss, _note(row), names_clients and not is_everybody, bool(change.service),
+                   change.subject.endswith(f" to {change.destination}"))
 
 
 def _is_in_use(row: CausedChange) -> bool:
@@ -96,31 +104,32 @@ def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Col
         if f"{LOCALHOST}:" not in target or target.replace(f"{LOCALHOST}:", "node port ") not in by_target:
             by_hosts[frozenset(row.host for row in rows)].append(target)
     for its_hosts, targets in by_hosts.items():
-        text = _text(phrase, sorted(targets), [row.change for target in targets for row in by_target[target]])
+        text = _text(phrase, sorted(targets), [row for target in targets for row in by_target[target]])
         text += "" if its_hosts == set(hosts) else f" on {compact_hosts(its_hosts)}"
         yield EffectLine(f"{text} ({phrase.note})" if phrase.note else text, phrase.is_loss, sorted(targets))
 
 
-def _text(phrase: _Phrase, targets: Sequence[str], changes: Sequence[Change]) -> str:
-    named = join_first(targets, _MAX_TARGETS)
-    if named.count(_UNUSED) > 1:
-        named = named.replace(f", {_UNUSED}", ",").replace(_UNUSED, f"{_UNUSED}s")
-    if changes[0].node_addresses:
-        return f"{phrase.text} on {_addresses(changes)}: {named}"
+def _text(phrase: _Phrase, targets: Sequence[str], rows: Sequence[CausedChange]) -> str:
+    changes = [row.change for row in rows]
+    clients = join_names(change.source for change in changes)
     if changes[0].interfaces and not changes[0].service:
         return phrase.text
-    if phrase.has_clients:
-        clients = dict.fromkeys(_clients(change.source) for change in changes)
-        named += f" from {join_first(list(clients), _MAX_ADDRESSES, '; ')}"
-    return f"{named}: {phrase.text}"
+    if phrase.begins_with_clients:
+        senders = join_names(change.subject.removesuffix(f" to {change.destination}") for change in changes)
+        return f"{senders} to {join_names(change.destination for change in changes)}: {phrase.text}"
+    named = _named(targets, rows, phrase.is_loss)
+    if changes[0].node_addresses:
+        return f"{phrase.text} on {_addresses(changes)}: {named}"
+    return f"{named} from {clients}: {phrase.text}" if phrase.has_clients else f"{named}: {phrase.text}"
 
 
-def _clients(source: str) -> str:
-    return _many_pools.sub(_count_pools, _exceptions.sub(r"(\g<0>)", source))
-
-
-def _count_pools(match: re.Match[str]) -> str:
-    return f"pods of {match[0].count(', ') + 1} pools"
+def _named(targets: Sequence[str], rows: Sequence[CausedChange], is_loss: bool) -> str:
+    if targets[0].partition(" ")[0] in {row.change.service_name for row in rows}:
+        return join_frontends(targets, max(row.service_count for row in rows), is_loss)
+    named = join_first(targets, MAX_TARGETS).replace("all but ", "any address except ")
+    # The targets are sorted, so the ranges follow each other.
+    others, _first, ranges = named.partition(_UNUSED)
+    return f"{others}{_UNUSED}s{ranges.replace(f' {_UNUSED}', '')}" if _UNUSED in ranges else named
 
 
 def _addresses(changes: Iterable[Change]) -> str:
@@ -129,7 +138,7 @@ def _addresses(changes: Iterable[Change]) -> str:
     others = sorted(addresses - {LOCALHOST})
     if len(others) > _MAX_ADDRESSES:
         others = compact_hosts(others).split(", ")
-    return join_first([*(addresses & {LOCALHOST}), *others], _MAX_TARGETS)
+    return join_first([*(addresses & {LOCALHOST}), *others], MAX_TARGETS)
 
 
 def _targets(change: Change, names_service: bool) -> list[str]:
@@ -189,7 +198,7 @@ def _harmless_phrases(change: Change, without: Collection[str]) -> list[tuple[st
         effects = [effect for effect in effects if effect not in OF_SOURCES]
     elif len(effects) > 1 and Effect.MASQUERADED not in without:
         return [("other clients are masqueraded than before", False)]
-    return [(_phrase(effect, change), bool(change.service) and effect in (*OF_SOURCES, *STOPS, Effect.DELIVERED))
+    return [(_phrase(effect, change), effect in (*OF_SOURCES, *STOPS, Effect.DELIVERED))
             for effect in effects if effect not in without]
 
 
@@ -211,7 +220,7 @@ def _loss_phrase(change: Change) -> tuple[str, bool]:
         return "no endpoints are left; clients fail", False
     if _lacks_endpoints(change, Effect.DROPPED):
         return "the traffic policy Local finds no endpoint; clients fail", True
-    return _phrase(Effect(change.effects[0]), change), bool(change.service or change.floating_ip)
+    return _phrase(Effect(change.effects[0]), change), True
 
 
 def _lacks_endpoints(change: Change, result: Effect) -> bool:

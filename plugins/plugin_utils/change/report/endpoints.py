@@ -50,11 +50,12 @@ def review_traffic(traffic: Mapping[str, Any] | None, changes: Collection[Change
 def without_moved(traffic: Mapping[str, Any], changes: Collection[Change], moved: Collection[str]) -> dict[str, Any]:
     """Return a field ``traffic`` without the services in which only endpoints move. Their losses stay."""
     only_moved = set(moved) - {one.subject for one in changes}
-    kept, effects = [], Counter(traffic["effects"])
-    for one in traffic["changes"]:
-        if one.get("service") in only_moved and not one.get("loss"):
-            effects -= Counter(one["effects"])
-        else:
-            kept.append(one)
-    return {**traffic, "changes": kept, "effects": dict(effects),
-            "count": traffic["count"] - len(traffic["changes"]) + len(kept)}
+    result = {**traffic, "changes": [], "unlisted": [], "effects": Counter(traffic["effects"])}
+    for key in ("changes", "unlisted"):
+        for change in traffic.get(key, ()):
+            if change.get("service") in only_moved and not change.get("loss"):
+                result["effects"] -= Counter(change["effects"])
+                result["count"] -= 1
+            else:
+                result[key].append(change)
+    return result

@@ -77,6 +77,8 @@ class Entry(NamedTuple):
     files: Sequence[str] = ()
     #: False if ``detail`` names the hosts, or if they do not matter.
     shows_hosts: bool = True
+    #: For drift: a line for each of the first rules that no run has written.
+    rules: Sequence[str] = ()
 
     @property
     def edits(self) -> int:
@@ -125,7 +127,7 @@ class Entry(NamedTuple):
         harmless = [effect for effect in self.effects if not effect.is_loss]
         if len(harmless) > _MAX_HARMLESS + 1:
             harmless[_MAX_HARMLESS:] = [EffectLine(f"and {len(harmless) - _MAX_HARMLESS} more effects, none a loss")]
-        return [*(effect for effect in self.effects if effect.is_loss), *harmless,
+        return [*(effect for effect in self.effects if effect.is_loss), *map(EffectLine, self.rules), *harmless,
                 *(EffectLine(f"Warning: {warning}") for warning in self.warnings)]
 
     @property

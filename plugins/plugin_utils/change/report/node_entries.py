@@ -10,9 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ....module_utils.trace.compare.effects import Effect
+from ....module_utils.trace.compare.losses import Failure
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
-from ..evidence import Outlook
+from ..evidence import Outlook, is_retired
+from ..verdict import Harm, Risk, Verdict
 from .causes import CausedChange, HostEdits
 from .effect_lines import effect_lines
 from .entries import ADDED, REMOVED, EffectLine, Entry, EntryKind, counted_as
@@ -25,6 +27,8 @@ class FleetNodes(NamedTuple):
     new: Mapping[str, int]
     #: The Nodes that the cluster no longer has, each with whether the run has read it.
     gone: Mapping[str, bool]
+    #: The hosts whose rules are removed.
+    retired: Sequence[str]
 
     @classmethod
     def of(cls, hosts: Mapping[str, Sequence[ModuleResult]]) -> FleetNodes:
@@ -35,7 +39,7 @@ class FleetNodes(NamedTuple):
                 new[host] = module.causes["first_services"]
             for name, is_this_host in module.left_nodes.items():
                 gone[name] |= is_this_host or name in hosts
-        return cls(new, gone)
+        return cls(new, gone, [host for host, modules in hosts.items() if is_retired(modules)])
 
 
 def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook],
@@ -46,7 +50,9 @@ def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks
     """
     alike: dict[tuple[int, int], list[str]] = defaultdict(list)
     for host, services in nodes.new.items():
-        alike[services, sum(map(len, outlooks[host].after.values())) if host in outlooks else 0].append(host)
+        entries_by_kind = outlooks[host].after if host in outlooks else {}
+        entries = sum(map(len, entries_by_kind.values()))
+        alike[services, entries].append(host)
     for (services, entries), its_hosts in alike.items():
         harmful = {host: _harmful(hosts[host]) for host in its_hosts}
         detail = f"first rules for {counted_as(services, 'Service', 'Services')}"
@@ -63,10 +69,37 @@ def _harmful(own: HostEdits) -> list[CausedChange]:
     return [CausedChange(own.host, change) for change in changes if change.is_loss or Effect.UNKNOWN in change.effects]
 
 
+def retired_node_entries(nodes: FleetNodes, verdict: Verdict) -> Iterator[Entry]:
+    """Yield one entry for the nodes whose rules are removed. It stands for all their losses."""
+    hosts = nodes.retired
+    if not hosts:
+        return
+    losses = [harm for harm in verdict.harms
+              if harm.risk == Risk.LOSS and harm.connections and not set(hosts).isdisjoint(harm.hosts)]
+    services = sorted({change.service_name for harm in losses for change in harm.connections} - {""})
+    homeless = [floating.address for floating in verdict.floating_ips
+                if not floating.after and set(hosts).issuperset(floating.left)]
+    yield Entry(EntryKind.NODE, _title(hosts), hosts, "all rules (state absent)", REMOVED,
+                list(_retired_lines(losses, services, homeless)), is_loss=bool(losses), names=hosts,
+                subjects=list(dict.fromkeys(harm.subject for harm in losses)), shows_hosts=False)
+
+
+def _retired_lines(losses: Sequence[Harm], services: Sequence[str],
+                   floating_ips: Sequence[str]) -> Iterator[EffectLine]:
+    lost = [counted_as(len(services), "Service", "Services")] if services else []
+    if any(change.failure == Failure.UNMASQUERADED for harm in losses for change in harm.connections):
+        lost.append("the outside")
+    if lost:
+        yield EffectLine(f"pods and clients that still use such a node lose {' and '.join(lost)}", True, services)
+    if floating_ips:
+        yield EffectLine(f"no node of this plan will have the floating IP {', '.join(floating_ips)}", True)
+
+
 def gone_node_entries(nodes: FleetNodes) -> Iterator[Entry]:
     """Yield one entry for the Nodes that have left and were read, and one for the others."""
     for is_read in (True, False):
-        if names := sorted(name for name, its_answer in nodes.gone.items() if its_answer == is_read):
+        if names := sorted(name for name, its_answer in nodes.gone.items()
+                           if its_answer == is_read and name not in nodes.retired):
             it, its = ("it", "its") if len(names) == 1 else ("them", "their")
             effects = [] if is_read else [EffectLine(f"this run does not contact {it}, so {its} floating IPs cannot "
                                                      "be checked")]

@@ -30,10 +30,10 @@ def plan_fails_on(fail_on: Collection[str]) -> set[str]:
     return {CHANGES, NOT_COMPARED}.intersection(fail_on) if CHANGES in fail_on else set()
 
 
-def plan_failure_message(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False) -> str:
+def plan_failure_message(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False, pin: str = "") -> str:
     """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`.
 
-    ``is_preview``: the caller names the refused effects that are no losses.
+    ``is_preview``: the caller names the refused effects that are no losses. ``pin``: see ``advice``.
     """
     parts = [f"{compact_hosts(fleet.failed)}: no plan, the summary shows the reason"] if fleet.failed else []
     verdict = replace(fleet.verdict, harms=_refused(fleet, is_preview))
@@ -44,7 +44,7 @@ def plan_failure_message(fleet: Fleet, fail_on: Collection[str], is_preview: boo
         parts.append(f"Changes on: {compact_hosts(fleet.changed_hosts)}")
     if NOT_COMPARED in fail_on and fleet.not_compared:
         parts.append(f"Not compared: {compact_hosts(fleet.not_compared)}")
-    return with_advice(". ".join(parts), fleet.verdict)
+    return with_advice(". ".join(parts), fleet.verdict, pin)
 
 
 def _refused(fleet: Fleet, is_preview: bool) -> list[Harm]:

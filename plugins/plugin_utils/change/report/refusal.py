@@ -5,10 +5,13 @@
 
 from __future__ import annotations
 
+import json
+import os
+import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ....module_utils.messages import short_repr
+from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
@@ -38,12 +41,18 @@ def refused_entries(verdict: Verdict, entries: Iterable[Entry], host: str = "") 
 
 
 def refusal_texts(verdict: Verdict, entries: Iterable[Entry], host: str = "") -> list[str]:
-    """Return what is refused. The texts about one host have their warnings."""
+    """Return what is refused on one host, which has no summary. For all hosts, refer to the items of their summary."""
     red = refused_entries(verdict, entries, host)
     named = {subject for entry in red for subject in entry.subjects}
     others = [harm for harm in verdict.refused if harm.subject not in named and (not host or host in harm.hosts)]
-    return [*(f"{entry.text}. Warning: {entry.warning}" if host and entry.warnings else entry.text for entry in red),
+    return [*_red_texts(red, is_summarised=not host),
             *(f"{text} on {compact_hosts(harm.hosts)}" for harm in others for text in harm_texts([harm]))]
+
+
+def _red_texts(red: Sequence[Entry], is_summarised: bool) -> list[str]:
+    if red and is_summarised:
+        return [f"{join_first([entry.title for entry in red], 3)} (red in the summary)"]
+    return [f"{entry.text}. Warning: {entry.warning}" if entry.warnings else entry.text for entry in red]
 
 
 def refusal(verdict: Verdict, texts: str) -> str:
@@ -79,19 +88,27 @@ def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:
             yield harm.reason
 
 
-def advice(verdict: Verdict) -> list[str]:
-    """Return how to accept what is refused. The command is the end of the last sentence."""
+def advice(verdict: Verdict, pin: str = "") -> list[str]:
+    """Return how to accept what is refused. The arguments end the last sentence. ``pin``: see ``pin_option``."""
     sentences = []
     if unshown := first_of(harm.subject for harm in verdict.refused if not harm.is_shown):
         sentences.append(f"The plan did not show these losses of {unshown}, so only a new plan can accept them")
     if option := verdict.accept_option:
-        sentences.append(f"If this is intended, accept it with: {option}")
+        sentences.append(f"If this is intended, accept it with: {option} {pin}".rstrip())
     return sentences
 
 
-def with_advice(message: str, verdict: Verdict) -> str:
+def pin_option(plan_path: str) -> str:
+    """Return the arguments of ``ansible-playbook`` that pin a run to a plan, for a shell."""
+    path = os.path.relpath(plan_path)
+    # Ansible splits KEY=VALUE at spaces.
+    argument = f"nodenet_plan={path}" if shlex.quote(path) == path else json.dumps({"nodenet_plan": path})
+    return f"-e {shlex.quote(argument)}"
+
+
+def with_advice(message: str, verdict: Verdict, pin: str = "") -> str:
     """Return the message of a failure with the advice."""
-    return ". ".join(filter(None, [message, *advice(verdict)]))
+    return ". ".join(filter(None, [message, *advice(verdict, pin)]))
 
 
 def unused_warnings(verdict: Verdict) -> dict[str, list[str]]:

@@ -21,7 +21,8 @@ from .causes import CausedChange, Edit, HostEdits
 from .change_warnings import warnings_of
 from .effect_lines import effect_lines
 from .entries import EffectLine, Entry, EntryKind
-from .node_entries import FleetNodes, gone_node_entries, new_node_entries
+from .node_entries import FleetNodes, gone_node_entries, new_node_entries, retired_node_entries
+from .option_entries import drift_entry, option_entry
 from .refusal import harm_texts, with_rulings
 from .remark_entries import with_remarks
 from .service_entries import service_entries
@@ -48,18 +49,31 @@ def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], v
 def _edit_entries(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict,
                   nodes: FleetNodes) -> list[Entry]:
     """Return the entries for the nodes that join or leave, and for the edits on the other nodes."""
-    known_hosts = {host: own for host, own in hosts.items() if host not in nodes.new}
+    known_hosts = {host: own for host, own in hosts.items() if host not in nodes.new and host not in nodes.retired}
     edits = _edits_of(known_hosts)
     edits_of_new = _edits_of({host: hosts[host] for host in nodes.new})
     edited_floating_ips, first_floating_ips = _floating_ip_entries(edits, edits_of_new, verdict, nodes)
     only_on_new = first_floating_ips + _first_pools(edits_of_new, outlooks, known_hosts)
 
     entries = [_with_rows(entry, [rows]) for entry, rows in new_node_entries(nodes, hosts, outlooks, only_on_new)]
+    entries += retired_node_entries(nodes, verdict)
     entries += gone_node_entries(nodes)
-    for edit, by_host in edits.items():
-        if edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP):
-            entries.append(_with_rows(_entry(edit, by_host, outlooks), [by_host]))
+    entries += _other_entries(edits, known_hosts, outlooks)
     return entries + edited_floating_ips + _edited_services(edits, known_hosts, verdict)
+
+
+def _other_entries(edits: Mapping[Edit, _ByHost], hosts: Mapping[str, HostEdits],
+                   outlooks: Mapping[str, Outlook]) -> Iterator[Entry]:
+    """Yield the entries for all edits but Services and floating IPs."""
+    options: dict[tuple[str, str], dict[Edit, _ByHost]] = defaultdict(dict)
+    for edit, by_host in edits.items():
+        if edit.kind == EntryKind.OPTION:
+            options[edit.name, edit.detail][edit] = by_host
+        elif edit.kind == EntryKind.DRIFT:
+            yield _with_rows(drift_entry(edit, by_host, hosts), [by_host])
+        elif edit.kind not in (EntryKind.SERVICE, EntryKind.FLOATING_IP):
+            yield _with_rows(_entry(edit, by_host, outlooks), [by_host])
+    yield from (_with_rows(option_entry(by_value), by_value.values()) for by_value in options.values())
 
 
 def _edited_services(edits: Mapping[Edit, _ByHost], hosts: Mapping[str, HostEdits], verdict: Verdict) -> list[Entry]:
@@ -92,11 +106,8 @@ def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Ent
         return pool_entry(edit, {host: outlooks[host] for host in hosts}, rows)
     if edit.kind == EntryKind.RANGE:
         return range_entry(edit, hosts, rows)
-    detail, name = edit.detail, edit.name
-    if edit.kind == EntryKind.OPTION:
-        detail, name = f"{edit.detail} {edit.old} → {edit.new}".strip(), edit.detail or edit.name
-    return Entry(edit.kind, edit.title, hosts, detail, effects=effect_lines(rows, hosts),
-                 warnings=list(warnings_of([row.change for row in rows], edit.kind)), names=[name])
+    return Entry(edit.kind, edit.title, hosts, edit.detail, effects=effect_lines(rows, hosts),
+                 warnings=list(warnings_of([row.change for row in rows], edit.kind)), names=[edit.name])
 
 
 def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
@@ -124,8 +135,9 @@ def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _B
     for floating in verdict.floating_ips:
         edit = Edit(EntryKind.FLOATING_IP, floating.address)
         by_host = {**edits.get(edit, {}), **of_new.get(edit, {})}
+        moves_away = bool(floating.after) and any(host in nodes.retired for host in floating.left)
         # Hosts can also disagree about the pod of an address that stays.
-        if by_host or len(set(floating.after.values())) > 1:
+        if by_host or moves_away or len(set(floating.after.values())) > 1:
             rows = [row for rows in by_host.values() for row in rows]
             is_first = not floating.before and floating.after.keys() <= nodes.new.keys()
             (first if is_first else edited).append(_with_rows(floating_ip_entry(floating, verdict, rows), [by_host]))
@@ -146,7 +158,7 @@ def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks
     """Return an entry for each reason why the summary may lack an effect, and one for hosts without any."""
     gaps: dict[tuple[str, bool], list[str]] = defaultdict(list)
     for host, own in hosts.items():
-        for gap in _gaps(own, host in nodes.new):
+        for gap in _gaps(own, host in nodes.new or host in nodes.retired):
             gaps[gap].append(host)
     notes = [Entry(EntryKind.UNKNOWN, text, its_hosts, is_loss=is_loss) for (text, is_loss), its_hosts in gaps.items()]
     named = {host for entry in (*entries, *notes) for host in entry.hosts}
@@ -163,7 +175,7 @@ def _gaps(own: HostEdits, is_new: bool) -> Iterator[tuple[str, bool]]:
             yield "the effects on connections are unknown", False
         return
     listed = Counter(effect for change in traffic.known_changes for effect in change.effects)
-    # The summary lists no harmless effects for a new node.
+    # The summary lists no harmless effects for a node that comes or goes.
     if (unlisted := Counter(traffic.effects) - listed) and (traffic.unlisted_losses or not is_new):
         labels = ", ".join(label for effect, label in PLAN.effects.items() if effect in unlisted)
         yield f"more connections change than a plan lists ({labels})", traffic.unlisted_losses > 0

@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-import os
-import shlex
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -39,7 +37,7 @@ from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
 from .plan_file import write_plan
 from .preview import PreviewReport, read_remarks
-from .refusal import advice
+from .refusal import advice, pin_option
 
 
 def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapping[str, Any]) -> dict[str, Any]:
@@ -65,26 +63,28 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
                                  _about_plan(fleet, arguments["snapshot"], preview)))
     table, summary = format_table(fleet, arguments["details"]), format_summary(fleet, preview)
     entries = format_entries(fleet, arguments["details"])
+    pin = "" if preview else _pin(fleet, paths)
     lines = [*(line for line, _is_red in entries), *format_preview(preview), "", *format_counts(fleet, preview),
-             *map(printable, advice(fleet.verdict)), *page_line(paths)]
-    failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on, bool(preview)))
+             *map(printable, advice(fleet.verdict, pin)), *page_line(paths)]
+    failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on, bool(preview), pin))
     print_report(lines, red={line for line, is_red in entries if is_red})
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,
             "groups": group_data(fleet), "differing_hosts": fleet.changed_hosts, "failed_hosts": list(fleet.failed),
             **paths, "failure": ". ".join(filter(None, failures))}
 
 
-def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]) -> list[str]:
-    """Write the review of a role as a plan, and return the lines that name its files. Raises ``OSError``.
+def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]) -> tuple[list[str], str]:
+    """Write the review of a role as a plan. Return the lines that name it, and its pin if it has one.
 
-    They do not replace the files of the playbook plan, which apply may still need.
+    It does not replace the files of the playbook plan, which apply may still need. Raises ``OSError``.
     """
     paths = _write_plan(fleet, folder, name, snapshot)
     write_junit(folder, name, plan_cases(fleet, ()), _about_plan(fleet, snapshot, None))
-    if fleet.failed or not fleet.changed_hosts:
-        return page_line(paths)
-    pin = shlex.quote(os.path.relpath(paths["plan_json"]))
-    return [*page_line(paths), f"To write exactly this, run the play or apply with: -e nodenet_plan={pin}"]
+    return page_line(paths), _pin(fleet, paths)
+
+
+def _pin(fleet: Fleet, paths: Mapping[str, str]) -> str:
+    return pin_option(paths["plan_json"]) if paths and fleet.changed_hosts and not fleet.failed else ""
 
 
 def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:

@@ -20,7 +20,15 @@ from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
-from ....module_utils.reconcile.result import CAUSES, LEFT_NODES, RUNNING_PROGRAMS, SAME_OBJECTS, SUMMARY, RunResult
+from ....module_utils.reconcile.result import (
+    CAUSES,
+    LEFT_NODES,
+    REMOVES_ALL,
+    RUNNING_PROGRAMS,
+    SAME_OBJECTS,
+    SUMMARY,
+    RunResult,
+)
 from ....module_utils.trace.compare.traffic import subject_of
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .traffic import Traffic, View, add_traffic, read_traffic
@@ -68,6 +76,8 @@ class ModuleResult:
     accepted: Sequence[str] = ()
     #: Whether rules change, although the last run had the same objects.
     has_same_objects: bool = False
+    #: Whether the module is to have no rules at all.
+    removes_all: bool = False
     #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
     causes: Mapping[str, Any] = field(default_factory=dict)
     #: The Nodes that only the last run had, each with whether it is this host.
@@ -198,6 +208,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
+        removes_all=bool(result.get(REMOVES_ALL)),
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 
 

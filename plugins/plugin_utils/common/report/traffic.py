@@ -192,13 +192,14 @@ AUDIT = View(
 
 def read_traffic(field: Mapping[str, Any]) -> Traffic:
     """Convert the field ``traffic`` of a module's result."""
-    changes, unlisted = (list(map(_read_change, field.get(key) or ())) for key in ("changes", "unlisted"))
+    changes, unlisted = (list(map(read_change, field.get(key) or ())) for key in ("changes", "unlisted"))
     missing = max(0, int(field.get("losses") or 0) - sum(change.is_loss for change in (*changes, *unlisted)))
     return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes, unfinished_of(field),
                    missing, unlisted)
 
 
-def _read_change(change: Mapping[str, Any]) -> Change:
+def read_change(change: Mapping[str, Any]) -> Change:
+    """Convert one of the field's ``changes``."""
     effects = tuple(change.get("effects") or ())
     service, protocol, text = (str(change.get(key) or "") for key in ("service", "protocol", "text"))
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))

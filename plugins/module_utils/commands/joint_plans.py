@@ -1,0 +1,58 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Plans several modules one after the other, without writing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..agent.entry_session import run_entry_session
+from ..agent.followed_input import input_for_check, may_be_followed
+from ..agent.session import run_session
+from ..cluster.input import with_one_file
+from ..felix.address_names import shown_entries
+from ..felix.names import TABLE as CALICO_TABLE
+from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import DataplanePlan
+from ..reconcile.definition import ModuleDefinition
+from ..reconcile.states import ModuleOptions
+from ..reconcile.whole_run import PlannedState, WholeRun
+from ..state_dir import StateDir
+from ..trace.evaluate.rule_set import RuleSet
+
+#: A module with its validated parameters.
+ModuleRun = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]
+
+
+def begin_whole_run(runs: Sequence[ModuleRun]) -> WholeRun:
+    """Read the node. If the follower writes its Services, read them together with the objects that they belong to."""
+    node = PlannedState()
+    for definition, params in runs:
+        task = definition.options.from_params(with_one_file(params), True)
+        if definition.has_services and may_be_followed(task):
+            input_for_check(StateDir(task.state_dir), definition.name, node)
+    return WholeRun((PROXY_TABLE, CALICO_TABLE), node)
+
+
+def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
+             params: dict[str, Any]) -> tuple[Sequence[DataplanePlan], RunContext]:
+    """Return the plans of a module for the result of the earlier ones, and the context of that run."""
+    options = definition.options.from_params(with_one_file(params), True)
+    context = RunContext(options, definition.tables, whole.node)
+    context.with_traffic = False
+    session = run_entry_session if "exclusive" in options.table() else run_session
+    # A result for a state that the node does not have must not be cached. The module's own run checks the input.
+    return session(replace(definition, facts=None, input_check=None), options, context).plans, context
+
+
+def entries_in(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
+    """Return the value of each floating IP, pool and blocked range, by kind."""
+    entries: dict[str, dict[str, str]] = {}
+    for rules in families:
+        for kind, values in shown_entries(rules).items():
+            entries.setdefault(kind, {}).update(values)
+    return entries
