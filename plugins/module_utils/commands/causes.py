@@ -28,7 +28,7 @@ from ..trace.compare.rows import Row, RowContent, describe_row, listed_rows
 from ..trace.compare.series import OwnedPart, Series
 from ..trace.compare.traffic import row_key
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import ANY, Ranges, intersect, only, union
+from ..trace.model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, begin_whole_run, entries_in, plans_on
 from .patches import DRIFT, OBJECTS, OPTION, STATE, UNRECORDED, ModuleHistory, Patch, in_order
@@ -168,6 +168,8 @@ class _Search:
         if patch.run[0].has_services:
             destinations = union(part.who.packets.destination for part in content.changes)
             return sorted({name for address, name in self._addresses if _overlaps(address, destinations, row.family)})
+        if patch.run[0].name == "service_loop_block" and (blocking := _with_receivers(step.entries, row, content)):
+            return blocking
         if explaining := [entry for entry in step.entries if entry in change.get("entries", ())]:
             return explaining
         touching = ([entry for entry in step.entries if _overlaps(entry, end, row.family)]
@@ -177,6 +179,13 @@ class _Search:
 
 def _overlaps(network: str, addresses: Ranges, family: str) -> bool:
     return family_of(network.partition("/")[0]) == family and bool(intersect(network_ranges(network), addresses))
+
+
+def _with_receivers(ranges: Sequence[str], row: Row, content: RowContent) -> list[str]:
+    """Return the ranges with an endpoint of a row. Rules block a connection after its translation."""
+    receivers = union(outcome.address for change in content.changes for outcome in (*change.before, *change.after))
+    endpoints = subtract(receivers, union(change.who.packets.destination for change in content.changes))
+    return [network for network in ranges if _overlaps(network, endpoints, row.family)]
 
 
 def _ends(row: Row, content: RowContent) -> list[Ranges]:

@@ -21,6 +21,8 @@ from support.random_windows import Inventory
 from support.seen_effects import SeenEffects
 from support.waiting import wait_until
 
+ROUNDS = int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(1, 50)))
+RANGES_WITH_FRONTEND_AND_ENDPOINT = 48
 ORDER = [EntryKind.DRIFT, EntryKind.OPTION, EntryKind.SERVICE, EntryKind.POOL, EntryKind.FLOATING_IP, EntryKind.RANGE]
 
 
@@ -30,7 +32,7 @@ def differing(before, after, only_losses=False):
 
 @pytest.mark.slow
 @pytest.mark.seeded
-@pytest.mark.parametrize("seed", range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(2, 50)))))
+@pytest.mark.parametrize("seed", sorted({*range(ROUNDS), RANGES_WITH_FRONTEND_AND_ENDPOINT}))
 def test_each_effect_appears_when_its_edit_is_written(seed, tmp_path):
     def written(inventory):
         windows.apply(inventory, ["node1"])
