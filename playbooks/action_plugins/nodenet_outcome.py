@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_r
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import prefix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import note_rollback
 
 
 class ActionModule(Step):
@@ -35,6 +36,8 @@ class ActionModule(Step):
         if failure:
             error = _error_of_task(failure).removesuffix(".") + (self._delay_of_batch() if is_armed else "")
             outcome, note = self._after_failure(failure["result"], rollback, is_confirmed)
+            if outcome == outcomes.ROLLED_BACK:
+                note_rollback(self.host)
             return {"failed": True, "msg": f"{self.host}: {error}{note}",
                     "outcome": [outcome, error if outcome == outcomes.ROLLED_BACK else error + note]}
         if changes is None:

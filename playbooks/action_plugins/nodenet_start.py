@@ -73,7 +73,7 @@ class ActionModule(Step):
             show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
                  f"{window.guard_timeout} seconds after its change began. To undo the whole run:\n"
                  f"  {rollback_command(run_id)}")
-        judges_losses = any(of_host.refuses_losses for of_host in settings.values())
+        judges_losses = any(of_host.settings.refuses_losses or of_host.compares_losses for of_host in windows.values())
         return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,
                 "compares_nodes": judges_losses or any(of_host.plan_name for of_host in windows.values())}
 

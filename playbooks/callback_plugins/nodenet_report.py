@@ -33,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.processes import kill_commands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult, masked
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import take_stranded_addresses
 
 DOCUMENTATION = r"""
 name: nodenet_report
@@ -148,6 +149,8 @@ class CallbackModule(CallbackBase):
             output.show(self._outcomes.format(self._display.columns))
         if self._report:
             output.show(self._report)
+        if stranded := take_stranded_addresses():
+            output.show_report(stranded, red=stranded)
         self._report, self._outcomes, self._notes = "", None, []
 
     def _record(self, result: Any, failure: str = "") -> None:

@@ -25,8 +25,14 @@ def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
     if not source and is_kubespray(given.get("groups") or {}):
         source = {"api": kubespray_api(given.get("inventory_dir") or "")}
     if source and given.get("plan"):
-        return {"file": [os.path.join(given["snapshots"], f"cluster-{read_plan(given['plan'])['sha256']}.json.gz")]}
+        return {"file": [_planned_snapshot(given["plan"], given["snapshots"])]}
     return {**source, "select": given["select"]} if source and given.get("select") else source
+
+
+def _planned_snapshot(plan: str, snapshots: str) -> str:
+    name = f"cluster-{read_plan(plan)['sha256']}.json.gz"
+    beside = os.path.join(os.path.dirname(plan), "snapshots", name)
+    return beside if os.path.isfile(beside) else os.path.join(snapshots, name)
 
 
 def _paths(value: Any) -> list[str]:

@@ -20,6 +20,7 @@ def read_plan(path: str, host: str = "", snapshot: str = "") -> dict[str, Any]:
     """Return what a playbook needs to enforce a plan.json."""
     try:
         plan = plan_file.read_plan(path)
+        plan["snapshot"]["path"] = plan_file.snapshot_path(plan, path)
         same_input = plan_file.is_planned_input(plan, snapshot)
     except (StateError, ClusterFileError, OSError) as error:
         raise AnsibleFilterError(str(error)) from None

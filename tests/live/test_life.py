@@ -13,7 +13,8 @@ from live.life.steps import parse
 STEPS = """
 begin way=role 'followed=["node2"]'
 edit 'node_ports=["192.0.2.0/24","2001:db8:1::/64"]'
-review way=role
+review way=role two_plays=true
+other_controller
 write way=apply pin=true accept=printed export=old fault=probe_fails victim=node3 pods=during
 rollback pods=before
 write way=apply accept=printed 'limit=["node1"]'
@@ -28,7 +29,7 @@ reboot host=node1
 def test_a_short_life(tmp_path):
     life = Life(tmp_path)
     try:
-        life.run(chain(parse(STEPS), life.random_steps(seed=1, count=3)))
+        life.run(chain(parse(STEPS), life.random_steps(seed=1, count=2)))
     finally:
         print(log := (tmp_path / "steps").read_text())
     assert all(life.counts[f"write was {outcome}"] for outcome in ("failed", "written", "refused"))

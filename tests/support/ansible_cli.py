@@ -9,6 +9,7 @@ each run is a fork of the server. If ``preloading.py`` allows it, the server has
 
 from __future__ import annotations
 
+import atexit
 import functools
 import gc
 import importlib.util
@@ -110,7 +111,7 @@ def _preload_collection() -> None:
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
     for package in ("module_utils", "plugin_utils.common", "plugin_utils.change"):
-        preloading.import_package(package, without=("play_review", "role_review", "role_task"))
+        preloading.import_package(package, without=("play_review", "command_review", "role_review", "role_task"))
     assert not [name for name in sys.modules if name.endswith(".play_review")], "it keeps the statistics of its run"
     _parse_roles()
     agent_archive.archive_sha256()
@@ -171,6 +172,10 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
         programs[argv[0]].cli_executor(argv)
     except SystemExit as stop:
         code = int(stop.code or 0)
+        if reviews := sys.modules.get("ansible_collections.metal.nodenet.plugins.plugin_utils.change.command_review"):
+            # The other functions would remove the files of the server.
+            atexit._clear()
+            reviews.finish_command()
     finally:
         shutil.rmtree(own)
         sys.stdout.flush()

@@ -42,7 +42,8 @@ class Site:
                            detect_local=_DETECT_LOCAL, state_dir=str(self.fleet.state_dir(name)))
 
     def export(self, pod=5, without=(), emptied=()):
-        items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in HOSTS]
+        items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name},
+                  "status": {"conditions": [{"type": "DiskPressure", "status": "False"}]}} for name in HOSTS]
         for key, number in SERVICES.items():
             namespace, name = key.split("/")
             spec = {"clusterIPs": [f"10.96.0.{number}", f"fd00:96::{number}"], "ipFamilies": ["IPv4", "IPv6"]}

@@ -25,7 +25,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
 from ..reconcile.reconcile import own_traffic, with_traffic
-from ..reconcile.result import RunResult
+from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..trace.compare.traffic import TrafficEffects
@@ -43,7 +43,9 @@ class OpenResult(NamedTuple):
         """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules."""
         traffic = traffic or own_traffic(run_plan(self.result.plans, self.context), self.context)
         result = with_traffic(self.result, traffic, self.context)
-        return {**result.to_json(findings_of(module, result)),
+        hashes = (summary.own_sha256() if summary.own_sha256 else summary.sha256
+                  for summary in (plan.summary() for plan in result.plans))
+        return {**result.to_json(findings_of(module, result)), OWN_SHA256: "".join(hashes),
                 WARNINGS: [printable(text_of(warning)) for warning in self.context.warnings]}
 
 
@@ -106,9 +108,23 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         raise _with_blanks(error, options) from None
     finally:
         warnings.extend(printable(text_of(warning)) for warning in context.warnings)
-    if open_results is not None and result.differences:
-        open_results[definition.name] = OpenResult(result, context)
+    if open_results is not None:
+        result = _with_held_addresses(result, definition.name)
+        if result.differences:
+            open_results[definition.name] = OpenResult(result, context)
     return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
+
+
+def _with_held_addresses(result: RunResult, module: str) -> RunResult:
+    if module != "floating_ip":
+        return result
+    from ..felix import names
+    from ..felix.floating_ips.chains import mappings_in
+
+    chains = {"iptables": names.FIP_DNAT, "nftables": names.nft_chain("nat", names.FIP_DNAT)}
+    sides = zip(*(rules for plan in result.plans for rules in plan.rules_in(chains[plan.name])))
+    held = [[address for rules in side for address in mappings_in(rules)] for side in sides]
+    return result._replace(held_addresses=held) if any(held) else result
 
 
 def _check_input(options: ModuleOptions) -> None:

@@ -32,6 +32,8 @@ class PlanSummary(NamedTuple):
     counts: dict[str, dict[str, int]] = {"chains": _NONE, "rules": _NONE, "set_members": _NONE}
     #: Empty if nothing changes.
     sha256: str = ""
+    #: Returns the same without the rules of others in shared chains. None if the plan shares no chains.
+    own_sha256: Callable[[], str] | None = None
 
 
 class RunPlan(Protocol):
@@ -72,6 +74,9 @@ class DataplanePlan(RunPlan, Protocol):
     name: str
     #: Whether it changes a part of an nftables table, as the modules for Calico do.
     shares_table: bool
+
+    def rules_in(self, chain: str) -> Iterator[tuple[Sequence[str], Sequence[str]]]:
+        """Yield the rules of a chain before and after the run, for each table."""
 
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""

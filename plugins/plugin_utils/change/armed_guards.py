@@ -17,6 +17,7 @@ from ..common.host_notes import HostNotes
 from ..common.node.running_guards import RUNNING_GUARDS
 from ..common.node.transfer import remote_state_dir
 from ..common.report.host_ranges import compact_hosts
+from ..common.written import note_rollback
 from .commands import confirm_command, rollback_command
 
 _NOTES = "armed-guards"
@@ -53,9 +54,11 @@ def note_guard(host: str, guard: Mapping[str, Any]) -> None:
 def take_descriptions() -> list[str]:
     """Return the lines for the guards that are still armed, and forget these guards."""
     notes = HostNotes(_NOTES)
-    lines = list(_describe({host: json.loads(text) for host, text in sorted(notes.all().items())}))
+    guards = {host: json.loads(text) for host, text in sorted(notes.all().items())}
     notes.clear()
-    return lines
+    for host in guards:
+        note_rollback(host)
+    return list(_describe(guards))
 
 
 def _describe(guards: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from ..common.report.results import OUTLOOK, Recorder
 from ..common.report.values import first_of
 from .evidence import HostEvidence
 from .gate import Gate
-from .losses import ShownLosses, node_traffic
+from .losses import ShownLosses
 from .modules import Demands, NodeModules, failure_of
 from .report.refusal import harm_texts, refusal, with_advice
 from .verdict import judge
@@ -39,7 +39,7 @@ class NodePlan(NamedTuple):
     def record(self, folder: str, host: str, gate: Gate) -> None:
         """Write the results for a report about all hosts."""
         for name, result in self.results.items():
-            Recorder(folder, host, name).write({**result, **gate.as_fields(name)})
+            Recorder(folder, host, name).write({**gate.as_fields(name), **result})
         if self.outlook:
             Recorder(folder, host, OUTLOOK).write(self.outlook)
 
@@ -78,13 +78,13 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
         return plan, None
     if plan.outlook and plan.outlook.get("failed"):
         return plan, failure_of(OUTLOOK, plan.outlook)
-    return plan, _refused(window.loss_problem(modules.host, plan.results, node_traffic(*plan)))
+    return plan, _refused(window.loss_problem(modules.host, *plan))
 
 
 def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, dict[str, Any] | None]:
     """Like :func:`check_node`, for a node whose batch begins. Judge it alone, and approve it unless it is refused."""
     plan, failure = check_node(modules, window)
-    if not failure and plan.changes_rules and modules.needs_verdict:
+    if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses):
         evidence = plan.evidence(modules.gate, window.shown_losses(modules.host))
         verdict = judge({modules.host: evidence}, taken_over=TAKEN_OVER.all())
         if verdict.refused:

@@ -12,18 +12,21 @@ from typing import Any
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.felix.address_names import FLOATING_IPS
+from ...module_utils.reconcile.result import OWN_SHA256
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ..common.cluster.file import load_items
-from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
 from ..common.settings import KUBE_PROXY
-from .losses import ShownLosses
+from ..common.written import written_so_far
+from .losses import ShownLosses, node_traffic
 from .modules import NodeModules
 from .objects import fixed_part, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
-from .report.plan_file import PLAN_AGAIN, is_planned_input, read_plan
+from .report.plan_file import PLAN_AGAIN, is_planned_input, read_plan, snapshot_path
 from .review import unreviewed
+from .review_files import is_replaced
 from .window_settings import WindowSettings
 
 _Results = Mapping[str, Mapping[str, Any]]
@@ -34,7 +37,12 @@ class EnforcedPlan:
 
     def __init__(self, name: str, current_endpoints: bool) -> None:
         """``name``: the path as the user wrote it. Raises ``StateError``."""
-        self._name, self._plan = name, read_plan(os.path.realpath(os.path.expanduser(name)))
+        path = os.path.realpath(os.path.expanduser(name))
+        if is_replaced(path):
+            raise StateError(f"nodenet_plan: this run has replaced {name} with a new review, because an earlier play "
+                             "was not pinned. Read that review, and pass it with -e nodenet_plan")
+        self._name, self._plan = name, read_plan(path)
+        self._plan["snapshot"]["path"] = snapshot_path(self._plan, path)
         self._review = self._plan.get("review") if current_endpoints else None
         if current_endpoints and not self._review:
             raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {name} was not. "
@@ -57,7 +65,7 @@ class EnforcedPlan:
         objects = self._changed_objects(path)
         return (f"The input has changed since the plan{objects and ': '}{objects}. {self._name} was created at "
                 f"{self._plan.get('created')} from {self._plan['snapshot'].get('sha256') or 'no snapshot'}, but the "
-                f"input is now {snapshot.get('sha256') or 'no snapshot'}. No node was changed. "
+                f"input is now {snapshot.get('sha256') or 'no snapshot'}. {written_so_far()}. "
                 f"{PLAN_AGAIN.capitalize()}. If endpoints keep changing, plan and apply with "
                 "nodenet_current_endpoints, or apply the planned input with nodenet_planned_input")
 
@@ -86,14 +94,17 @@ class EnforcedPlan:
             outlook, planned = modules.outlook(results) or {}, self._pinned("entries", host)
             entries = [text for name in differing if planned is not None and results[name].get("plan_sha256")
                        for text in changed_entries(name, planned.get(name), outlook)]
-        return first_of([*self._switched_modules(host, results), *entries,
+        return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *entries,
                          *(text for texts in problems.values() for text in texts)], "; ")
 
     def _pinned(self, part: str, host: str) -> dict[str, Any] | None:
         return pinned_part(self._plan["pins"], part, host)
 
-    def _switched_modules(self, host: str, results: _Results) -> Iterator[str]:
-        hashes = self._plan["hosts"][host]
+    def _switched_modules(self, host: str, results: _Results, is_role: bool) -> Iterator[str]:
+        hashes, parts = self._plan["hosts"][host], self._pinned("parts", host) or {}
+        if is_role and (own := [parts[name] for name in results if name in parts]):
+            # Another role of the playbook writes the other modules.
+            hashes = {name: planned for name, planned in hashes.items() if parts.get(name) in own}
         # An older release may lack a module, and its plan has pinned only changes.
         is_pinned = bool(self._review) or self._pinned("options", host) is not None
         for name in {**hashes, **results}:
@@ -102,9 +113,11 @@ class EnforcedPlan:
                 yield f"{name} was switched {'on' if name in results else 'off'} after the plan"
 
     def _differences(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules) -> Iterator[str]:
-        planned, current = self._plan["hosts"][host].get(module), result.get("plan_sha256", "")
+        planned = self._plan["hosts"][host].get(module)
         if planned is None:
             return
+        result = self._after_earlier_role(host, module, result)
+        current = result.get("plan_sha256", "")
         followed = (self._pinned("followed", host) or {}).get(module)
         if followed is not None:
             yield from self._differences_of_followed(host, module, result, modules, followed)
@@ -119,6 +132,12 @@ class EnforcedPlan:
             yield from causes
             if current and not causes:
                 yield f"{module}: expect_plan: the node or the input has changed since the plan"
+
+    def _after_earlier_role(self, host: str, module: str, result: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the result of a later role with the planned hash, if only the rules of others differ."""
+        if OWN_SHA256 in result and result[OWN_SHA256] == (self._pinned("own_changes", host) or {}).get(module):
+            return {**result, "plan_sha256": self._plan["hosts"][host][module]}
+        return result
 
     def _differences_of_followed(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules,
                                  planned_edits: Sequence[str]) -> Iterator[str]:
@@ -136,12 +155,15 @@ class EnforcedPlan:
 
     def shown_losses(self, host: str) -> ShownLosses:
         """Return the losses that the plan has shown for a host."""
+        verdict = self._plan.get("verdict")
+        subjects = verdict and [harm["subject"] for harm in verdict["harms"] if host in harm["hosts"]]
         return ShownLosses(frozenset(self._plan["losses"].get(host, ())), bool(self._plan.get("losses_in_old_words")),
-                           is_shortened="verdict" not in self._plan)
+                           is_shortened=not verdict, subjects=subjects)
 
-    def loss_problem(self, host: str, results: _Results, traffic: Traffic) -> str:
+    def loss_problem(self, host: str, results: _Results, outlook: Mapping[str, Any] | None) -> str:
         """Compare the losses that the modules would cause together with those that the plan has shown."""
         hashes = self._plan["hosts"][host]
         is_as_planned = all(result.get("plan_sha256") == hashes.get(name) for name, result in results.items())
-        texts = first_of(self.shown_losses(host).unshown(traffic, is_as_planned), "; ")
+        movable = (outlook or {}).get("before", {}).get(FLOATING_IPS, ())
+        texts = first_of(self.shown_losses(host).unshown(node_traffic(results, outlook), is_as_planned, movable), "; ")
         return texts and f"nodenet_strict: {self._name} did not show these lost connections: {texts}"

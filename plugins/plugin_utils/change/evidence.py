@@ -6,10 +6,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...module_utils.expectations.results import EXPECTED, ExpectationResult
+from ...module_utils.felix.address_names import FLOATING_IPS
 from ..common.report.groups import ModuleResult
 from ..common.report.results import error_of
 from ..common.report.traffic import Traffic
@@ -57,6 +58,13 @@ class HostEvidence(NamedTuple):
     node_port_options: str = ""
     expectations: Sequence[ExpectationResult] = ()
     is_retired: bool = False
+    #: A real run writes the hosts with a lower number before it reads this one.
+    turn: int = 0
+
+    @property
+    def floating_ips(self) -> Collection[str]:
+        """The addresses that the host has before the change."""
+        return self.outlook.before.get(FLOATING_IPS, ()) if self.outlook else ()
 
     @classmethod
     def of(cls, modules: Sequence[ModuleResult], outlook: Mapping[str, Any] | None,

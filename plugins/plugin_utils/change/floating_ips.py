@@ -53,7 +53,12 @@ class FleetFloatingIP:
     @property
     def is_taken_over(self) -> bool:
         """Whether it leaves a host, and another one is shown to deliver its connections."""
-        return bool(self.left and self.after) and self.obstacle is None
+        return bool(self.left and self.after) and self.obstacle is None and not self.arrives_late
+
+    @property
+    def arrives_late(self) -> bool:
+        """Whether a play removes it before the run has read a host that will have it."""
+        return any(all(self._hosts[old].turn < self._hosts[new].turn for new in self.after) for old in self.left)
 
     @cached_property
     def obstacle(self) -> Obstacle | None:

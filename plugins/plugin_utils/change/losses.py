@@ -24,9 +24,10 @@ def total_traffic(joint: Result | None, of_modules: Sequence[Result | None]) -> 
     return add_traffic([read_traffic(field) for field in ([joint] if joint else of_modules) if field], PLAN)
 
 
-def loss_keys(traffic: Traffic) -> list[str]:
-    """Return what a plan stores of the losses that it has shown."""
-    return sorted({key for change in traffic.known_changes if change.is_loss for key in _keys(change)})
+def loss_keys(traffic: Traffic, moved: Collection[str] = ()) -> list[str]:
+    """Return what a plan stores of the losses that it has shown. ``moved``: floating IPs that another host gets."""
+    return sorted({key for change in traffic.known_changes if change.after_move_of(moved).is_loss
+                   for key in _keys(change)})
 
 
 def _keys(change: Change) -> list[str]:
@@ -46,15 +47,20 @@ class ShownLosses(NamedTuple):
     is_old: bool = False
     #: Whether it is in a format before 6, which has only the first losses of a node.
     is_shortened: bool = False
+    #: The subjects of its harms; None before format 6. The keys of formats before 8 also have floating IPs that move.
+    subjects: Collection[str] | None = None
+    #: Whether other losses are refused without a gate.
+    is_strict: bool = False
 
-    def unshown(self, traffic: Traffic, is_as_planned: bool) -> Iterator[str]:
-        """Yield the losses that the plan did not show.
+    def unshown(self, traffic: Traffic, is_as_planned: bool, movable: Collection[str] = ()) -> Iterator[str]:
+        """Yield the losses that the plan did not show, except those of the floating IPs in ``movable``.
 
         ``is_as_planned``: the rules change exactly as in the plan, which then has said what its list leaves out.
         """
         has_said_more = self.is_shortened and self.keys and is_as_planned
         changes = traffic.changes if has_said_more else traffic.known_changes
-        yield from (change.text for change in changes if change.is_loss and not self.has(change, is_as_planned))
+        yield from (change.text for change in changes
+                    if change.after_move_of(movable).is_loss and not self.has(change, is_as_planned))
         if not (self.keys and is_as_planned):
             yield from _unknown_losses(traffic)
 

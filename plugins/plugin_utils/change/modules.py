@@ -23,11 +23,12 @@ from ..common.node.python import run_on_node
 from ..common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, prefix_of, task_options
+from ..common.written import note_result
 from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
 from .floating_ips import places_by_objects
 from .gate import Gate
 from .host_export import HostExport
-from .host_record import STORED, HostRecord
+from .host_record import STORED, HostRecord, StepResult
 from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
 from .losses import node_traffic
 from .review import with_options
@@ -50,6 +51,8 @@ class Demands(NamedTuple):
 
 class NodeModules:
     """The modules on the host of a task, with the options that the role ``node`` would give them."""
+
+    IS_ROLE = False
 
     def __init__(self, action: Any, variables: Variables, cluster: str = "", record: HostRecord | None = None) -> None:
         """``action``: the plugin of the task. ``cluster``: the snapshot; empty if the host has its own input.
@@ -165,7 +168,7 @@ class NodeModules:
         """Return the result of a module that has a task of its own. Raises ``AnsibleError``."""
         self._demands = demands
         self._add_demands(module, options)
-        known = self._steps.result(module, options, bool(self.action._task.check_mode))
+        known = self._result(module, options, bool(self.action._task.check_mode))
         return self._with_contradictions(module, options, self._steps.with_ansible_fields(known.for_task()))
 
     def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
@@ -243,11 +246,16 @@ class NodeModules:
 
     def _run_module(self, module: str) -> dict[str, Any]:
         demands, options = self._demands, self._demanded(module, self.variables)
-        known = self._steps.result(module, options, demands.is_judged_later or bool(self.action._task.check_mode))
+        known = self._result(module, options, demands.is_judged_later or bool(self.action._task.check_mode))
         self.sent[module], result = known.sent, self._steps.with_ansible_fields(known.result)
         result = self._with_contradictions(module, options, result)
         self.record.judged[module] = judged_digest(options)
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
+
+    def _result(self, module: str, options: Options, is_check: bool) -> StepResult:
+        known = self._steps.result(module, options, is_check)
+        note_result(self.host, module, known.result, is_check)
+        return known
 
     def _demanded(self, module: str, variables: Variables) -> Options:
         options = task_options(module, self._arguments_of(module), variables)

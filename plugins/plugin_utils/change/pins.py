@@ -13,6 +13,7 @@ from typing import Any
 
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ...module_utils.reconcile.result import OWN_SHA256
 from ..common.host_notes import HostNotes
 from ..common.protections import protects_less
 from ..common.settings import Options, role_variables
@@ -29,17 +30,36 @@ _NOTED = HostNotes("pins")
 
 
 def note_pins(host: str, settings: WindowSettings, options: Mapping[str, Options],
-              results: Mapping[str, Mapping[str, Any]], outlook: Mapping[str, Any] | None) -> None:
-    """Keep the pins of a host for the report. ``options`` and ``results``: those of each module."""
+              results: Mapping[str, Mapping[str, Any]], outlook: Mapping[str, Any] | None,
+              is_later_part: bool = False) -> None:
+    """Keep the pins of a host for the report. ``options`` and ``results``: those of each module.
+
+    ``is_later_part``: an earlier role has other modules of the host.
+    """
     after = (outlook or {}).get("after") or {}
-    _NOTED.add(host, json.dumps({
+    pins: dict[str, dict[str, Any]] = {
         "variables": _pinned_variables(settings),
         "options": {module: _pinned_options(module, given) for module, given in options.items()},
         # The rules of these modules change with each pod, so the changes of their options take the place of a hash.
         "followed": {module: option_edits(result) for module, result in results.items() if result.get("followed")},
         # An outlook has not read the rules of a module without changes.
         "entries": {module: after[kind] for module, (kind, _title) in _ENTRIES.items()
-                    if kind in after and results.get(module, {}).get("plan_sha256")}}))
+                    if kind in after and results.get(module, {}).get("plan_sha256")}}
+    if is_later_part and (earlier := _NOTED.get(host)):
+        # The earlier role will have added its rules to the shared chains.
+        pins["own_changes"] = {module: result.get(OWN_SHA256, "") for module, result in results.items()}
+        pins = _joined(json.loads(earlier), pins)
+    _NOTED.add(host, json.dumps(pins))
+
+
+def _joined(earlier: Mapping[str, dict[str, Any]], later: Mapping[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
+    """Return the pins of two roles. ``parts`` has the same number for the modules of one role."""
+    parts = earlier.get("parts") or dict.fromkeys(earlier["options"], 0)
+    return {**{name: {**earlier.get(name, {}), **pinned} for name, pinned in later.items()},
+            "parts": {**parts, **dict.fromkeys(later["options"], max(parts.values()) + 1)},
+            # Each role compares these with its own variables.
+            "variables": {name: value for name, value in later["variables"].items()
+                          if earlier["variables"].get(name) == value}}
 
 
 def option_edits(result: Mapping[str, Any]) -> list[str]:

@@ -6,52 +6,69 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ansible.errors import AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.cluster.file import ClusterFileError
 from ..common.cluster.pod_names import beside_snapshot, write_pod_names
 from ..common.cluster.reduce import ReducedFile
 from ..common.cluster.snapshot import SnapshotFolder
-from ..common.host_notes import HostNotes
 from ..common.node.rule_request import reduced_cluster
-from ..common.report.earlier_files import remove_report
 from ..common.report.values import first_of
+from ..common.templating import evaluate
 from .decision import NodePlan
 from .pins import note_pins
 from .report.fleet import Fleet
 from .report.write import write_review
+from .review_files import claim_files, names_in
 from .role_steps import RoleSteps
+from .role_uses import role_uses
 from .window import less_protection
 from .window_settings import HAS_SETTINGS
 
-#: The files in ``node_cluster`` of each host, and what they were reduced to. Empty for a host with another input.
-_CLUSTERS = HostNotes("reviewed-clusters")
+
+def remove_last_review(role: RoleSteps) -> None:
+    """Remove the review of an earlier command, unless this one is pinned to it. Needs the lock of the reviews."""
+    claim_files(role.report_folder, role.name, lambda: len(role_uses()) > 1, lambda: set(_pinned_plans(role)))
 
 
-def remove_review(folder: str, role: str) -> None:
-    """Remove the files of the last review, so that a review that fails does not seem to have written them."""
-    remove_report(Path(folder).expanduser(), _report_name(role), keep=())
+def _pinned_plans(role: RoleSteps) -> Iterator[str]:
+    values = [use.value("nodenet_plan") for use in role_uses()]
+    if not role.variables.raw.get("ansible_check_mode"):
+        # The playbook may go on with apply, which the inventory pins.
+        values.append(role.variables.raw.get("nodenet_plan"))
+    for value in filter(None, values):
+        # If a path is not known yet, its play refuses a plan that this run has replaced.
+        with suppress(AnsibleError):
+            yield str(Path(str(evaluate(role.variables.templar, value))).expanduser().resolve())
 
 
-def note_for_plan(role: RoleSteps, plan: NodePlan) -> None:
-    """Keep what a plan pins for a host, besides its changes."""
-    note_pins(role.host, role.window.settings, {name: role.options(name) for name in plan.results}, *plan)
+def note_for_plan(role: RoleSteps, plan: NodePlan, is_later_part: bool) -> str:
+    """Keep what a plan pins for a host. Return the files in ``node_cluster`` and what they were reduced to, if any."""
+    note_pins(role.host, role.window.settings, {name: role.options(name) for name in plan.results}, *plan,
+              is_later_part)
     cluster = _node_cluster(role)
-    _CLUSTERS.add(role.host, json.dumps(cluster) if cluster else "")
+    return json.dumps(cluster) if cluster else ""
 
 
-def save_review(fleet: Fleet, folder: str, role: str) -> tuple[list[str], str]:
-    """Write the files of a review, and return the result of ``write_review``. Raises ``OSError``."""
-    path = Path(folder).expanduser().resolve()
+def save_review(fleet: Fleet, folder: str, clusters: Collection[str]) -> tuple[list[str], str]:
+    """Write the files of a review, and return the result of ``write_review``. Raises ``OSError``.
+
+    ``clusters``: the different results of :func:`note_for_plan`.
+    """
+    if not (names := names_in(folder)):
+        return [f"This review is not saved, because nodenet_plan names the one in {folder}"], ""
     try:
-        snapshot = _shared_snapshot(list(fleet.hashes), path)
+        snapshot = _shared_snapshot(clusters, Path(folder))
     except ClusterFileError as error:
         raise OSError(str(error)) from None
-    return write_review(fleet, path, _report_name(role), {**snapshot, HAS_SETTINGS: True})
+    results = [write_review(fleet, Path(folder), name, {**snapshot, HAS_SETTINGS: True}) for name in names]
+    return results[0]
 
 
 def pin_problem(role: RoleSteps) -> str:
@@ -76,18 +93,13 @@ def _node_cluster(role: RoleSteps) -> tuple[Any, ReducedFile] | None:
     return None
 
 
-def _shared_snapshot(hosts: Sequence[str], folder: Path) -> dict[str, Any]:
+def _shared_snapshot(clusters: Collection[str], folder: Path) -> dict[str, Any]:
     """Store the snapshot that apply would make of ``node_cluster``, if all hosts have the same files."""
-    clusters = {_CLUSTERS.get(host) for host in hosts}
     if len(clusters) != 1 or "" in clusters:
         return {}
-    files, fields = json.loads(clusters.pop())
+    files, fields = json.loads(next(iter(clusters)))
     reduced = ReducedFile(*fields)
     snapshot = SnapshotFolder(str(folder / "snapshots")).write(Path(reduced.path).read_bytes())
     write_pod_names(beside_snapshot(snapshot.path), reduced.pod_names, snapshot.sha256)
     return {"sha256": snapshot.sha256, "path": snapshot.path,
             "source": files if isinstance(files, str) else ", ".join(map(str, files))}
-
-
-def _report_name(role: str) -> str:
-    return "review" if role == "node" else f"review-{role}"

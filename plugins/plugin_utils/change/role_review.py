@@ -3,19 +3,21 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The tasks with which a role looks at a node before its steps, and has the changes of all hosts judged together.
 
-In check mode, one summary ends the role for the whole play. A real run has one before its first write, if it is pinned
+With ``--check``, one summary follows the last role. A real run has one before the first write of each, if it is pinned
 to a plan, or if a host with a gate changes. It covers the hosts of the batch, and those of an earlier play that has
 reviewed all hosts with ``tasks_from: review``.
 """
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
+from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.commands.module_exit import LOST_VALUE
 from ..common.evaluated_once import forget_values
 from ..common.near_misses import refuse_near_misses
@@ -25,12 +27,15 @@ from ..common.settings import Variables
 from ..common.step import INPUT_ERRORS
 from ..common.task_result import shown_as_skipped
 from ..common.variable_values import check_gate_values, warn_about_unused_entries, warn_about_window_variables
+from ..common.written import written_modules
 from .clearance import forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
+from .command_review import CommandReview, finish_earlier_reviews
 from .decision import NodePlan, check_node
 from .host_record import HostRecord, ReviewStage
-from .play_review import PlayReview, ReviewedPlay, finish_earlier_reviews, has_passed_review, statistics_of
-from .role_plan import note_for_plan, pin_problem, remove_review
+from .play_review import CLUSTER, SENT, PlayReview, ReviewedPlay, failed_hosts, passed_hosts, statistics_of
+from .role_plan import note_for_plan, pin_problem, remove_last_review
 from .role_steps import RoleSteps
+from .role_uses import later_hosts, role_uses
 
 #: The strategies that finish a task on all hosts of a batch before they start the next.
 _IN_STEP = ("linear", "debug", "mitogen_linear")
@@ -39,7 +44,7 @@ _LEFT = "an earlier task has failed, see above"
 
 def warn_about_partial_review(role: str, host: str, reason: str) -> None:
     """Warn that a real run judges losses without all hosts, unless an earlier play has judged them."""
-    if not has_passed_review(role, host):
+    if host not in passed_hosts(role):
         Display().warning(
             f"With {reason}, this run cannot judge the losses of all hosts before its first write. It can stop after "
             "some hosts have changed, and refuse a floating IP that only moves. Check all hosts in a first play, "
@@ -55,6 +60,8 @@ class HostReview:
         self._is_check, self._play = bool(action._task.check_mode), action._task.get_play()
         self._host = str(variables.raw["inventory_hostname"])
         self._record = HostRecord.read(self._host)
+        #: What the review of the command needs of the host besides its changes, by file.
+        self._texts: dict[str, str] = {}
 
     def look(self) -> dict[str, Any]:
         """Get the results of all steps in one execution. The result tells the tasks when to judge the changes."""
@@ -87,22 +94,25 @@ class HostReview:
         record = self._record
         has_modules = bool(role.names()) or not record.are_steps_known
         if has_modules or record.steps:
-            # In check mode, the remaining hosts would replace the refused review with one that lacks the loss.
-            finish_earlier_reviews(str(self._play._uuid))
-            stop_if_refused(self._host, self._action._task)
-        if has_modules:
-            if role.report_folder:
-                remove_review(role.report_folder, role.name)
-            check_gate_values(role.variables)
+            self._prepare(role, has_modules)
         role.look_at_steps(role.demands(is_look=True), self._is_check)
         changing = [name for name in role.names()
                     if name not in record.results or record.results[name].result.get("changed")]
         if has_modules and not role.is_removal:
-            warn_about_window_variables(role.variables, has_changes=bool(changing))
+            warn_about_window_variables(role.variables, bool(changing), role.is_plan_given)
         if self._is_check:
             return role.with_ansible_fields({"is_check": True})
         changes_under_gate = role.needs_verdict and bool(changing)
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
+
+    def _prepare(self, role: RoleSteps, has_modules: bool) -> None:
+        finish_earlier_reviews(str(self._play._uuid), self._hosts("ansible_play_hosts") if self._is_check else ())
+        stop_if_refused(self._host, self._action._task)
+        if has_modules:
+            if role.report_folder:
+                with PlayReview.locked():
+                    remove_last_review(role)
+            check_gate_values(role.variables, role.is_plan_given)
 
     def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:
         """Return the result of a real run's look. ``judges``: whether the host needs a verdict before it writes."""
@@ -137,9 +147,12 @@ class HostReview:
             with review.locked():
                 record.save()
                 review.describe(ReviewedPlay(role.name, self._hosts("ansible_play_hosts_all"), role.report_folder,
-                                             role.is_pinned, count_beyond_limit(self._variables, self._action._task)))
+                                             role.is_pinned, count_beyond_limit(self._variables, self._action._task),
+                                             is_part=self._is_check and not role.is_removal))
                 if plan:
                     review.add(self._host, plan, role.gate, role.window.shown_losses(self._host))
+                    for name, text in self._texts.items():
+                        review.add_text(self._host, name, text)
                 elif record.error:
                     review.add_error(self._host, record.error)
         return role.with_ansible_fields({} if role.names() else shown_as_skipped())
@@ -166,9 +179,23 @@ class HostReview:
         if failure:
             record.error = error_of(failure)
             return None
-        if role.report_folder:
-            note_for_plan(role, plan)
+        if self._is_check and not role.is_removal:
+            plan = self._as_part(role, plan)
         return plan._replace(results=role.with_causes(*plan))
+
+    def _as_part(self, role: RoleSteps, plan: NodePlan) -> NodePlan:
+        """Return the changes together with those that earlier roles have found on the host."""
+        with PlayReview.locked():
+            others = CommandReview().other_modules(self._host, plan.results)
+        if role.report_folder:
+            self._texts[CLUSTER] = note_for_plan(role, plan, is_later_part=bool(others))
+        role.sent.update({name: sent for name, (sent, _result) in others.items()})
+        self._texts[SENT] = json.dumps(role.sent, default=str)
+        if not others:
+            return plan
+        results = {name: plan.results.get(name) or others[name][1] for name in MODULE_ORDER if name in role.sent}
+        self._record.outlook = None
+        return NodePlan(results, role.outlook(results, is_gate=True))
 
     def summarise(self) -> dict[str, Any]:
         """Judge the changes, unless the task of another host has done that. Return ``refusal``, and the statistics."""
@@ -186,25 +213,34 @@ class HostReview:
     def _judge(self, review: PlayReview) -> Any:
         hosts, remaining = self._hosts("ansible_play_hosts_all"), self._hosts("ansible_play_hosts")
         records = self._covered_records(review, hosts, remaining)
-        fleet = own = review.read(hosts)
+        later = later_hosts(sum(name.startswith(str(self._play._uuid)) for name in self._record.reviews))
         if not self._is_check:
-            count = len(review.hosts())
-            review.add_from_passed(remaining)
-            fleet = review.read(hosts) if len(review.hosts()) > count else own
+            return self._judge_writes(review, records, [*remaining, *later])
+        fleet = review.read(hosts)
+        refusal = CommandReview().end_part(review, fleet, later)
+        review.close(kept=() if refusal else review.hosts())
+        return statistics_of(fleet)
+
+    def _judge_writes(self, review: PlayReview, records: list[HostRecord], to_write: list[str]) -> Any:
+        """Judge the hosts with those that have been written or will be, as far as an earlier review has read them."""
+        own, passed = review.hosts(), passed_hosts(review.play.role)
+        review.add_from_passed({*to_write, *written_modules()} - failed_hosts())
+        fleet = review.read(dict.fromkeys([*review.play.hosts, *passed]), is_whole=len(role_uses()) < 2)
         refusal = review.refusal_of(fleet)
         # An earlier play has shown the changes of all hosts.
-        is_shown = fleet is own or bool(refusal)
-        if is_shown:
+        is_known = review.hosts() != own and {*own} <= {*passed} and not refusal
+        if not is_known:
             review.show(fleet, refusal)
         if refusal:
-            note_refusal(hosts, refusal)
-        elif not self._is_check:
-            for record in records:
-                if record.host not in fleet.failed:
-                    record.approved = record.judged
-                    record.save()
-        review.close(has_passed=self._is_check and not refusal)
-        return statistics_of(fleet) if is_shown else {}
+            note_refusal(review.play.hosts, refusal)
+            review.close()
+            return statistics_of(fleet)
+        for record in records:
+            if record.host not in fleet.failed:
+                record.approved = record.judged
+                record.save()
+        review.close(kept={host for floating in fleet.verdict.floating_ips for host in floating.joined})
+        return {} if is_known else statistics_of(fleet)
 
     def _covered_records(self, review: PlayReview, hosts: list[str], remaining: list[str]) -> list[HostRecord]:
         """Add the hosts that have failed to a review, and return the records of those that have begun it."""
@@ -223,7 +259,7 @@ class HostReview:
         return "serial" if len(self._hosts("ansible_play_batch")) < len(self._hosts("ansible_play_hosts")) else ""
 
     def _is_complete(self, review: PlayReview) -> bool:
-        """Return whether no more host can join a review. If that is unknown, ``finish_open_reviews`` ends it."""
+        """Return whether no more host can join a review. If that is unknown, ``finish_command`` ends it."""
         remaining, reason = self._hosts("ansible_play_hosts"), self._reason_for_parts()
         if not reason or all(map(review.has, reversed(remaining))):
             return True

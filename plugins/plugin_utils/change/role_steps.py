@@ -14,7 +14,7 @@ from ..common.inner_action import module_defaults
 from ..common.resolver import resolve
 from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import CALICO_MODULES, KUBE_PROXY, Variables, is_switched_on
-from ..common.variable_values import is_set_for_role
+from ..common.variable_origin import is_set_beside_inventory
 from .host_record import HostRecord, ReviewStage
 from .host_steps import steps_of_node
 from .modules import Demands, NodeModules
@@ -26,6 +26,8 @@ _GROUP = "group/metal.nodenet.nodenet"
 
 class RoleSteps(NodeModules):
     """The steps of the role to which a task belongs, on the host of that task."""
+
+    IS_ROLE = True
 
     def __init__(self, action: Any, variables: Variables, record: HostRecord) -> None:
         """``action``: the plugin of the task."""
@@ -45,15 +47,20 @@ class RoleSteps(NodeModules):
     @cached_property
     def is_pinned(self) -> bool:
         """Whether the run must write only what a plan has shown. The inventory names a plan only for apply."""
-        return (not self.is_removal and is_set_for_role(self.variables, "nodenet_plan")
-                and bool(resolve(self.variables, "nodenet_plan")))
+        return not self.is_removal and self.is_plan_given and bool(resolve(self.variables, "nodenet_plan"))
+
+    @cached_property
+    def is_plan_given(self) -> bool:
+        """Whether anything but the inventory sets ``nodenet_plan``."""
+        return is_set_beside_inventory("nodenet_plan", self.variables, self._task)
 
     @cached_property
     def report_folder(self) -> str:
         """Where a check saves its review; empty if it saves none. A pinned run must not replace its own plan."""
         if not self._task.check_mode or self.is_removal or self.is_pinned:
             return ""
-        return str(resolve(self.variables, "nodenet_dir"))
+        folder = str(resolve(self.variables, "nodenet_dir"))
+        return folder and str(Path(folder).expanduser().resolve())
 
     @cached_property
     def window(self) -> Window:

@@ -20,6 +20,7 @@ from .host_steps import needs_stored
 from .play_review import PlayReview
 from .role_review import warn_about_partial_review
 from .role_steps import RoleSteps
+from .runs import end_failed_attempt
 
 
 def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
@@ -45,6 +46,8 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         result = role.run_for_task(module, options, role.demands())
         if is_reviewed:
             _add_to_review(role, module, result)
+        elif not (is_check or result.get("failed")) and role.names()[-1:] in ([], [module]):
+            end_failed_attempt(variables)
         return dict(action.with_loop_warning(result, options, variables.raw))
 
     try:

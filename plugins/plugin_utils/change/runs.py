@@ -138,6 +138,15 @@ def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]])
                          [str(variables.raw["inventory_hostname"])], FailedAttempt("role", time.time()))
 
 
+def end_failed_attempt(variables: Variables) -> None:
+    """Remove the note about an earlier run of a role, because this one has written all modules of a host."""
+    host, folder = str(variables.raw["inventory_hostname"]), attempts_directory(variables, may_create_default=False)
+    # A rollback reports a file that cannot be read.
+    with suppress(OSError, StateError):
+        if folder and (attempt := failed_attempts(folder).get(host)) and attempt.started_by == "role":
+            note_attempt(folder, [host], None)
+
+
 def attempts_directory(variables: Variables, may_create_default: bool) -> str:
     """Return the directory in which a rollback looks for failed attempts; empty if there is none."""
     # An invalid nodenet_dir may be the reason of the failure. A rollback that works is then started without it.

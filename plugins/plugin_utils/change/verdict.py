@@ -243,10 +243,17 @@ def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[li
             ruling = Ruling.REPORTED
             if is_covered and is_shown:
                 ruling = Ruling.ACCEPTED
-            elif harm.broken or any(effect in evidence.gate.refused for effect in harm.refused_by):
+            elif _is_refused(harm, evidence, is_shown):
                 ruling = Ruling.REFUSED
             ruled.append(harm._replace(hosts=(host,), ruling=ruling, is_shown=is_shown))
     return ruled, used
+
+
+def _is_refused(harm: Harm, evidence: HostEvidence, is_shown: bool) -> bool:
+    """A strict window compares its other losses on each node. Those of a floating IP depend on all nodes."""
+    if evidence.shown and evidence.shown.is_strict and not is_shown and harm.subject in evidence.floating_ips:
+        return True
+    return bool(harm.broken) or any(effect in evidence.gate.refused for effect in harm.refused_by)
 
 
 def _joined(ruled: Iterable[Harm]) -> list[Harm]:
@@ -279,6 +286,9 @@ def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> li
 def _is_shown(harm: Harm, evidence: HostEvidence) -> bool:
     if evidence.shown is None or not harm.subject:
         return True
+    subjects = evidence.shown.subjects
+    if harm.subject in evidence.floating_ips and subjects is not None and harm.subject not in subjects:
+        return False
     if harm.connections:
         return all(evidence.shown.has(change) for change in harm.connections)
     return harm.key in evidence.shown.keys

@@ -10,8 +10,8 @@ from functools import cache
 from typing import Any
 
 from ...module_utils.messages import first_names
-from ..common.report.traffic import Traffic
 from ..common.report.values import first_of
+from ..common.written import written_so_far
 from .enforce import EnforcedPlan
 from .losses import ShownLosses
 from .modules import NodeModules
@@ -75,11 +75,12 @@ class Window:
 
     def shown_losses(self, host: str) -> ShownLosses | None:
         """Return the only losses that a host can accept; None if no plan limits them."""
-        return self.plan.shown_losses(host) if self.plan else None
+        return self.plan.shown_losses(host)._replace(is_strict=self.is_strict) if self.plan else None
 
-    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], traffic: Traffic) -> str:
-        """Return the losses of a host that a strict window refuses; empty if there are none."""
-        return self.plan.loss_problem(host, results, traffic) if self.is_strict and self.plan else ""
+    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]],
+                     outlook: Mapping[str, Any] | None) -> str:
+        """Return the losses of a host that a strict window refuses. Those of floating IPs need the verdict."""
+        return self.plan.loss_problem(host, results, outlook) if self.is_strict and self.plan else ""
 
     def missing_protections(self) -> Iterator[str]:
         """Yield what a strict window lacks to change a node."""
@@ -103,7 +104,7 @@ def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> 
         except ValueError as error:
             invalid.setdefault(str(error).rstrip("."), []).append(host)
     if invalid:
-        raise ValueError(f"{_with_hosts(invalid)}. No node was changed")
+        raise ValueError(f"{_with_hosts(invalid)}. {written_so_far()}")
     weaker: dict[str, list[str]] = {}
     for host, window in windows.items():
         if window.plan:
@@ -116,7 +117,7 @@ def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> 
 
 def less_protection(differences: str) -> str:
     """Return the message for a run whose variables protect it less than those of its plan."""
-    return (f"The window has less protection than the plan has shown. {differences}. No node was changed. Use the "
+    return (f"The window has less protection than the plan has shown. {differences}. {written_so_far()}. Use the "
             f"planned values, or {PLAN_AGAIN}")
 
 

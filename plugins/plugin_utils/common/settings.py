@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from functools import cache
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail, AnsibleError
@@ -36,9 +37,10 @@ from .evaluated_once import HAS_LOOK, evaluated_once
 from .kubespray import kubespray_options
 from .option_variables import name_inputs, replacing_options
 from .references import References, missing_facts
-from .role_defaults import NODE_DEFAULTS
+from .role_defaults import HOST_DEFAULTS, NODE_DEFAULTS, ROLE_DEFAULTS
 from .site import is_our_playbook, site_paths
 from .templating import as_text, evaluate, with_variables
+from .variable_table import VARIABLES
 
 KUBE_PROXY = "kube_nat_chains"
 CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
@@ -115,7 +117,7 @@ class Variables:
         for other in used if name not in used else ():
             # The template may handle a variable that is undefined or omitted.
             with suppress(AnsibleError):
-                if other.startswith(_EVALUATED_ONCE) and (value := self.get(other)) is not None:
+                if other.partition(SEPARATOR)[0] in _own_variables() and (value := self.get(other)) is not None:
                     values[other] = as_text(value)
         return evaluate(self.with_values(values).templar if values else self.templar, self.raw[name])
 
@@ -268,6 +270,14 @@ def role_variables(module: str) -> dict[str, list[str]]:
     """Return the variables of each option in the module's own role, the most specific first."""
     return {option: _role_names(module, option) for option in ARGUMENTS[module]["argument_spec"]
             if option not in _INTERNAL}
+
+
+@cache
+def _own_variables() -> set[str]:
+    """Return the variables that are evaluated once. Users have others with these prefixes, which keep their types."""
+    names = {*VARIABLES, *ROLE_DEFAULTS, *HOST_DEFAULTS, *NODE_VARIABLES.values(), *map(prefix_of, CALICO_MODULES),
+             *(name for module in MODULE_ORDER for names in role_variables(module).values() for name in names)}
+    return {name for name in names if name.startswith(_EVALUATED_ONCE)}
 
 
 def _named_options(variables: Variables) -> Options:

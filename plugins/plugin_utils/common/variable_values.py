@@ -74,10 +74,10 @@ def check_playbook_values(variables: Variables, without: Collection[str] = ()) -
         _warn_about_fail_on(variables)
 
 
-def check_gate_values(variables: Variables) -> None:
+def check_gate_values(variables: Variables, is_plan_given: bool) -> None:
     """Check the variables of the gate on the host of a role's task, as the playbooks do."""
     names = [name for name in _OF_GATE if not is_role_default(name, variables.raw.get(name))]
-    if is_set_for_role(variables, "nodenet_plan"):
+    if is_plan_given:
         names.append("nodenet_plan")
     _Check().table(variables, names)
     _warn_about_fail_on(variables)
@@ -89,22 +89,14 @@ def _warn_about_fail_on(variables: Variables) -> None:
         Display().warning(f"nodenet_fail_on: {CHANGES} fails only metal.nodenet.plan, and has no effect on this run")
 
 
-def is_set_for_role(variables: Variables, name: str) -> bool:
-    """Return whether a variable comes from the command line or the play. The playbooks share the inventory."""
-    if name not in variables.raw or name in variables.extra:
-        return name in variables.raw
-    of_inventory = variables.raw["hostvars"].raw_get(variables.raw["inventory_hostname"])
-    return name not in of_inventory or of_inventory[name] != variables.raw[name]
-
-
-def warn_about_window_variables(variables: Variables, has_changes: bool) -> None:
+def warn_about_window_variables(variables: Variables, has_changes: bool, is_plan_given: bool) -> None:
     """Warn about protections that a role lacks. Those of the inventory are named only if the role changes a node."""
     names = [name for name in _ONLY_OF_PLAYBOOKS if variables.raw.get(name) not in (None, False, "", [])
              and (has_changes or name in variables.extra)]
     if names:
         Display().warning(f"{', '.join(names)}: the role does not have this protection. To get it, write with "
                           "metal.nodenet.apply")
-    if has_changes and variables.raw.get("nodenet_plan") and not is_set_for_role(variables, "nodenet_plan"):
+    if has_changes and variables.raw.get("nodenet_plan") and not is_plan_given:
         Display().warning("nodenet_plan in the inventory pins only metal.nodenet.apply. To pin the role, pass it with "
                           "-e, or set it in the play")
 

@@ -26,6 +26,10 @@ _ROLE = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"
 #: roles/node/README.md, "Review": a play that cannot look ahead needs this one before it.
 _FIRST_PLAY = {"hosts": "nodes", "gather_facts": False,
                "tasks": [{"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}]}
+#: The host of the first of two plays, and the copy of the last review.
+FIRST_HOST, PLAN = "node1", "reports/reviewed.json"
+_PLAYBOOKS = {"site": [_ROLE], "serial": [_FIRST_PLAY, {**_ROLE, "serial": 1}],
+              "two": [{**_ROLE, "hosts": FIRST_HOST}, {**_ROLE, "hosts": f"nodes:!{FIRST_HOST}"}]}
 
 
 class LifeController:
@@ -34,8 +38,10 @@ class LifeController:
         #: The commit of the collection. Empty for this checkout.
         self.commit = ""
         (self.folder / "reports").mkdir(parents=True)
-        for name, plays in (("site", [_ROLE]), ("serial", [_FIRST_PLAY, {**_ROLE, "serial": 1}])):
+        for name, plays in _PLAYBOOKS.items():
             (self.folder / f"{name}.yml").write_text(json.dumps(plays))
+            pinned = [{**play, "vars": {"nodenet_plan": PLAN}} for play in plays]
+            (self.folder / f"pinned-{name}.yml").write_text(json.dumps(pinned))
         self.variables = {
             "ansible_pipelining": True, "ansible_become": False, "node_cluster": "cluster.json",
             "node_calico_nat": True, "node_prerequisites": False, "node_refuse": ["losses"],
@@ -47,6 +53,13 @@ class LifeController:
             "persistence_heal_interval": 3600,
             "follow_kubeconfig": str(folder / "pki/kubeconfig"), "follow_token": "token-{{ inventory_hostname }}",
             "follow_check_credentials": False, "follow_sync_period": 10}
+
+    def hand_over(self):
+        """Become another controller, which has the repository and the reviews, but knows of no run."""
+        self.folder = self.folder.rename(f"{self.folder}-next")
+        self.variables["nodenet_dir"] = str(self.folder / "reports")
+        for name in ("last-run.json", "failed-attempts.json"):
+            (self.folder / "reports" / name).unlink(missing_ok=True)
 
     def write_inventory(self, model, machines, **by_host):
         null = {NULLABLE[model.null]: None} if model.null else {}

@@ -50,6 +50,10 @@ class Events:
     def value_returns(self):
         self._model.null = ""
 
+    def other_controller(self):
+        self._world.controller.hand_over()
+        self._model.failures.clear()
+
     def verify(self):
         if not self._model.null:
             self._world.audit(self._model.members)
@@ -66,8 +70,6 @@ class Events:
         self._world.cluster.delete_node(host)
         self._machines[host].erase_disk()
         self._nodes[host] = NodeModel(is_member=False, is_up=False)
-        # The controller may have noted the last failure only for this node.
-        self._model.attempts[:] = ["failed" for outcome in self._model.attempts if outcome != "written"]
 
     def down(self, host):
         self._machines[host].shut_down()

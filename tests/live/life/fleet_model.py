@@ -74,8 +74,8 @@ class FleetModel:
     #: The key of ``NULLABLE`` whose variable is null.
     null: str = ""
     runs: int = 0
-    #: The outcomes of the writes since the last one that has armed a guard.
-    attempts: list = field(default_factory=list)
+    #: The way of the last write on each host where it has failed, since the last run that has armed a guard.
+    failures: dict = field(default_factory=dict)
 
     @property
     def objects(self):
@@ -140,14 +140,26 @@ class FleetModel:
     def arm(self, hosts):
         """Begin a run that arms guards on these hosts."""
         self.runs += 1
-        self.attempts.clear()
+        self.failures.clear()
         for host in hosts:
             self.nodes[host].last_run = self.runs
+
+    def end_without_guard(self, way, passed, failed):
+        """docs/runbook.md, "Select the run": only an apply makes up for a failed apply."""
+        self.failures = {host: its_way for host, its_way in self.failures.items()
+                         if host not in passed or (way, its_way) == ("role", "apply")}
+        self.failures.update(dict.fromkeys(failed, way))
+
+    def pinned_state(self, host, may_move):
+        """Return what a plan pins of a node besides its connections. ``may_move``: not the pod of its rules."""
+        node = self.nodes[host]
+        pod = None if may_move or node.shares_objects else node.rules.objects and node.rules.objects.pod
+        return pod, node.stored._replace(objects=None), node.shares_objects, node.has_kube_proxy, self.null
 
     def undone_by_rollback(self):
         """Return the nodes that have the newest run. docs/runbook.md, "Select the run", has the cases without any."""
         nodes = [self.nodes[host] for host in self.members]
-        if self.attempts[-1:] == ["refused"] or not all(node.is_up for node in nodes):
+        if self.failures.keys() & set(self.members) or not all(node.is_up for node in nodes):
             return []
         newest = max(node.last_run for node in nodes)
         return [node for node in nodes if node.undo and node.undo.run == newest]

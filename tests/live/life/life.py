@@ -61,8 +61,6 @@ class Life:
         owner = {"begin": self, "review": windows, "write": windows, "rollback": windows}.get(step.name, self._events)
         getattr(owner, step.name)(**arguments)
         world.is_rolling = False
-        if windows.last_review and step.name not in ("review", "verify", "kill_follower"):
-            windows.last_review = windows.last_review._replace(is_current=False)
         self.counts.update(step.kinds())
         if step.name == "write":
             self.counts[f"write was {windows.outcome}"] += 1

@@ -81,13 +81,13 @@ def next_step(chance, model, windows, last):
 def _weights(model, windows, last):
     weights = {**dict.fromkeys(PRECONDITIONS, 2), "leave": 1, "join": 8, "up": 16, "let_in": 4, "lock_out": 4,
                "stop_kube_proxy": 12, "heal": 6, "edit": 16, "review": 4, "write": 12, "rollback": 3, "verify": 2,
-               "null": 3}
+               "null": 3, "other_controller": 1}
     if model.null:
         weights.update(null=0, verify=0, value_returns=4 if last.name == "null" else 40)
-    if last.name in ("edit", "join", "null", "down", "stop_kube_proxy"):
+    if last.name in ("edit", "join", "null", "down", "stop_kube_proxy", "other_controller"):
         weights.update(edit=4, review=8 if windows.last_review else 40, write=30)
     elif last.name == "review":
-        weights.update(write=70, edit=24, review=0)
+        weights.update(write=70, edit=24, review=0, other_controller=14)
     elif last.name == "write":
         weights.update(rollback=30 if last.arguments["way"] == "apply" or windows.outcome != "written" else 6)
     return weights
@@ -112,11 +112,15 @@ def _run(chance, model, windows, name):
         arguments["limit"] = usable
     elif chance.random() < 0.25:
         arguments["limit"] = sorted(chance.sample(model.members, max(1, len(model.members) - chance.randint(1, 2))))
+    if arguments["way"] == "role" and chance.random() < 0.4:
+        arguments["two_plays"] = True
     if name == "review":
-        return arguments
+        return {**arguments, "strict": chance.random() < 0.3}
+    arguments["pod_goes"] = chance.random() < 0.4
     arguments.update(serial=chance.random() < 0.25, accept=chance.choice(["", "", "all", "no_gate"]))
     if is_reviewed:
-        arguments.update(pin=chance.random() < 0.5, accept=chance.choice(["", "names", "all", *["printed"] * 4]))
+        arguments.update(pin=chance.choice([False, True, "play"]),
+                         accept=chance.choice(["", "names", "all", *["printed"] * 4]))
     if arguments["way"] == "apply" and chance.random() < 0.4:
         arguments.update(fault=chance.choice(FAULTS), victim=chance.choice(arguments.get("limit", model.members)))
     return {key: value for key, value in arguments.items() if value}

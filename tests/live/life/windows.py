@@ -10,15 +10,16 @@ import re
 import shutil
 from typing import NamedTuple
 
+from live.life.controller import FIRST_HOST, PLAN
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
 from live.life.world import demand, some
-from support.random_windows import FLOATING_IPS
 from support.waiting import wait_until
 from support.window_network import FAR
 
 #: What can happen while the guard of a node is armed.
 FAULTS = ("probe_fails", "guard_expires", "controller_dies", "controller_dies_and_node_reboots")
 _SHORT_GUARD = 30
+_STRICT = ("-e", '{"node_refuse": [], "nodenet_strict": true}')
 
 
 class Change(NamedTuple):
@@ -32,6 +33,21 @@ class Change(NamedTuple):
     #: The hosts that get their objects from the follower, and the export for the others.
     followed: set
     export: str
+    #: ``FleetModel.pinned_state`` of each host.
+    states: dict
+    two_plays: bool
+
+    @property
+    def moves(self):
+        """The old host, the new host and the new pod of each floating IP that leaves a host for another."""
+        return {address: (old, new, pod) for new in self.new for address, pod in self.new[new].floating.items()
+                for old in self.old if address in self.old[old].floating.keys() - self.new[old].floating.keys()}
+
+    @property
+    def has_unchecked_move(self):
+        """roles/node/README.md, "Several plays and roles": a play knows only what earlier ones have written."""
+        return self.two_plays and any(old == FIRST_HOST or (new == FIRST_HOST and address in self.old[new].floating)
+                                      for address, (old, new, _pod) in self.moves.items())
 
     @property
     def may_have_losses(self):
@@ -63,8 +79,8 @@ class Review(NamedTuple):
     #: The subjects of its losses, and the names in the option that it has printed.
     subjects: list
     printed: str
-    #: False once a step may have changed the text of rules or stored files, without another effect.
-    is_current: bool = True
+    #: Whether it has no gate, and leaves refusals to ``nodenet_strict``.
+    is_strict: bool
 
     def shows(self, attempts):
         """Return those connections of which it has said that they will fail."""
@@ -84,16 +100,18 @@ class Windows:
         #: ``written``, ``refused`` or ``failed``, for the last write.
         self.outcome = ""
 
-    def _change(self, limit, export):
+    def _change(self, limit, export, two_plays):
         """Return the hosts of a run, its options, and what it is asked to do."""
         model = self._model
         hosts = [host for host in model.members if host in limit] or model.members
         self._world.export(export)
         old, new = model.rules(hosts), model.desired(hosts)
+        may_move = self._controller.variables["nodenet_current_endpoints"]
         # docs/plans.md, "Nodes that join, leave or are down": a verdict is only about the hosts that it has read.
         change = Change(old, new, _losses(old, new),
                         {host for host in old if model.nodes[host].shares_objects},
-                        (self._controller.folder / "cluster.json").read_text())
+                        (self._controller.folder / "cluster.json").read_text(),
+                        {host: model.pinned_state(host, may_move) for host in old}, two_plays)
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 
     def _may_fail(self, change):
@@ -105,12 +123,13 @@ class Windows:
         """Return whether a run must fail for another reason than a loss."""
         return any(not self._model.nodes[host].is_up or self._model.lacks_input(host) for host in hosts)
 
-    def review(self, way, limit=(), export="new"):
-        hosts, options, change = self._change(limit, export)
-        playbook, name = (["site.yml", "--check", "--diff"], "review.json") if way == "role" else (
-            ["metal.nodenet.plan"], "plan.json")
+    def review(self, way, limit=(), export="new", two_plays=False, strict=False):
+        hosts, options, change = self._change(limit, export, two_plays)
+        playbook, name = ["metal.nodenet.plan"], "plan.json"
+        if way == "role":
+            playbook, name = [*_playbook(way, two_plays=two_plays), "--check", "--diff"], "review.json"
         older, self.last_review = self._controller.report(name), None
-        run = self._world.run(*playbook, *options)
+        run = self._world.run(*playbook, *options, *(_STRICT if strict else ()))
         report = self._controller.report(name)
         demand(report is None or report != older or not run.code, 1, f"the review has failed, and left an older {name}")
         if self._must_fail(hosts):
@@ -122,59 +141,72 @@ class Windows:
         demand(report, 2, "the review has failed without a report")
         subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
         printed = re.findall(r"accept it with: -e nodenet_accept=([\w./:@+,-]+)", run.flat)
-        review = Review(change, subjects, printed[0] if printed else "")
+        review = Review(change, subjects, printed[0] if printed else "", strict)
         # docs/follow.md, "Upgrade the collection": an older follower shares no objects with a plan.
         if any(self._model.nodes[host].is_old for host in change.followed):
             return
         hidden = change.losses - review.shows(change.losses)
         demand(not hidden, 1, f"the review names {subjects}, but not {some(hidden)}")
-        demand(run.code or not change.losses, 1, f"the review passes with {some(change.losses)}")
-        demand(change.may_have_losses or not run.code, 2, f"the review fails, and names {subjects}")
+        demand(run.code or strict or not change.losses, 1, f"the review passes with {some(change.losses)}")
+        demand(change.may_have_losses or change.has_unchecked_move or not run.code, 2,
+               f"the review fails, and names {subjects}")
         demand(printed or not run.code, 1, "the refusal has no option that accepts it by names")
-        shutil.copy(self._controller.folder / "reports" / name, self._controller.folder / "reports/reviewed.json")
+        shutil.copy(self._controller.folder / "reports" / name, self._controller.folder / PLAN)
         self.last_review = review
 
-    def write(self, way, limit=(), export="new", pin=False, accept="", serial=False, fault="", victim="", again=True):
-        """``accept``: ``printed`` or ``names`` for what the last review has shown, ``all``, or ``no_gate``."""
+    def write(self, way, limit=(), export="new", pin=False, accept="", serial=False, fault="", victim="", again=True,
+              two_plays=False, pod_goes=False):
+        """``accept``: ``printed`` or ``names`` for what the last review has shown, ``all``, or ``no_gate``.
+
+        ``pin``: true, or ``play``. ``pod_goes``: the new pods of floating IPs that move are gone during the run.
+        """
         world, model, review = self._world, self._model, self.last_review
-        hosts, options, change = self._change(limit, export)
-        pin = bool(pin and review and accept != "no_gate")
+        hosts, options, change = self._change(limit, export, two_plays)
+        pin = bool(review and accept != "no_gate") and pin
+        if review and review.is_strict and (pin or accept == "printed"):
+            accept = "names"
+        gone = {address: move for address, move in change.moves.items() if pod_goes and not fault}
         serial = serial or fault in FAULTS[1:]
-        command = [*_playbook(way, serial), *options, *_gate_options(review, pin, accept)]
+        command = [*_playbook(way, serial, two_plays, pin), *options, *_gate_options(review, pin, accept)]
+        # With the same path in the inventory, apply is pinned, too.
+        by_host = {host: {"nodenet_plan": PLAN} for host in hosts if pin == "play"}
         lacking = [host for host in change.old if model.lacks_input(host)]
         # docs/variables.md, "Empty, null and undefined": each node judges a null alone, so others may have written.
         has_obstacle = self._must_fail(hosts) or self._may_fail(change) or any(
             model.nodes[host].has_kube_proxy for host in hosts)
-        may_be_refused = self._may_be_refused(change, pin, accept)
+        may_be_refused = gone or self._may_be_refused(change, pin, accept)
         before, old_fleet = world.check_connections(), model.rules()
 
-        run, guarded = self._run(command, change, fault, victim)
+        with world.without_pods({pod for _old, _new, pod in gone.values()}):
+            run, guarded = self._run(command, change, fault, victim, by_host)
         has_fault = bool(fault) and victim in guarded
         self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
-        written = self._note_write(way, run, model.desired(hosts), guarded, victim if has_fault else "")
+        written = self._note_write(way, run, hosts, guarded, victim if has_fault else "")
         demand(run.code or not has_fault, 3, f"the run succeeds after {fault}")
         demand(not set(written) & set(lacking), 4 if model.null else 1, f"{lacking} got a null or an incomplete export")
         if self.outcome == "refused":
             demand(may_be_refused, 2, "the run has failed without a reason")
-            demand(not written, 3, f"the run was refused after it had changed {written}")
+            _check_refusal(run, change, written)
         if pin:
             self._check_pin(change, written)
         broken = before.keys() - world.check_connections(3 if run.code else 0).keys()
         # No rule is to blame for a pod whose node is off.
         broken &= _losses(old_fleet, model.rules())
-        if self.outcome == "failed":
-            # docs/runbook.md, "Apply": confirmed nodes keep the new state, so a failure can stop a move halfway.
-            # Its "Events": a reboot restores the last-applied configuration.
+        broken |= {attempt for attempt in before if gone.get(attempt.destination, [""])[0] in written}
+        if run.code:
+            # docs/runbook.md, "Events": a reboot restores the last-applied configuration.
             if has_fault and fault.endswith("reboots"):
                 broken = {attempt for attempt in broken if first_node(attempt) != victim}
-            broken -= {attempt for attempt in broken - change.losses if attempt.destination in FLOATING_IPS}
+            # Its "Apply": confirmed nodes keep the new state, so a failure can stop a move halfway.
+            named = ", ".join(re.findall(r"Floating IP (.*?): removed from", run.flat)).split(", ")
+            broken -= {attempt for attempt in broken - change.losses if attempt.destination in named}
         unaccepted = broken - self._accepted(broken, pin, accept)
         demand(not unaccepted, 1, f"broken: {some(unaccepted)}")
         if again and not run.code and not has_obstacle:
-            second = world.run(*command)
+            second = world.run(*command, by_host=by_host)
             demand(not second.code and not second.changed(), 7, "the same command has failed or changed a node")
 
-    def _run(self, command, change, fault, victim):
+    def _run(self, command, change, fault, victim, by_host):
         """Run a write with its fault. Return the run, and the hosts on which it has written under a guard."""
         def probe(host):
             guarded.append(host)
@@ -194,7 +226,8 @@ class Windows:
         if fault in ("guard_expires", "controller_dies"):
             short_guard[victim] = {"nodenet_commit_confirm_timeout": _SHORT_GUARD, "nodenet_node_timeout": 240}
         expired = {host: self._world.machines[host].expired_run() for host in short_guard}
-        run = self._world.run(*command, by_host=short_guard, probe=probe)
+        by_host = {host: {**by_host.get(host, {}), **short_guard.get(host, {})} for host in self._model.members}
+        run = self._world.run(*command, by_host=by_host, probe=probe)
         # On a busy machine, the short guard can expire before the probe starts.
         guarded += [host for host in short_guard
                     if host not in guarded and self._world.machines[host].expired_run() not in (None, expired[host])]
@@ -202,13 +235,16 @@ class Windows:
             self._events.reboot(victim)
         return run, guarded
 
-    def _note_write(self, way, run, desired, guarded, rolled_back):
+    def _note_write(self, way, run, hosts, guarded, rolled_back):
         """Tell the model what a run has done by its exit code, its probes and its recap. Return the changed hosts."""
-        model = self._model
+        model, desired = self._model, self._model.desired(hosts)
         if guarded:
             model.arm(guarded)
+        elif way == "apply":
+            model.end_without_guard(way, hosts, hosts if run.code else ())
         else:
-            model.attempts.append(self.outcome)
+            failed = re.findall(r"(\w+) +: ok=.* (?:unreachable|failed)=[1-9]", run.stdout)
+            model.end_without_guard(way, re.findall(r"(\w+) +: ok=", run.stdout), failed)
         changed = [host for host in guarded if host != rolled_back]
         if (node := model.nodes.get(rolled_back)) and node.shares_objects and not node.stored.objects:
             node.other_objects = node.rules.objects and model.objects
@@ -231,8 +267,10 @@ class Windows:
             may_move = self._controller.variables["nodenet_current_endpoints"]
             all_follow = review.change.followed == review.change.old.keys()
             has_same_input = change.export == review.change.export or may_move or all_follow
-            if not (is_reviewed and review.is_current and has_same_input):
+            if not (is_reviewed and change.states.items() <= review.change.states.items() and has_same_input):
                 return True
+        if change.has_unchecked_move and not (accept and is_reviewed and review.change.two_plays):
+            return pin or accept not in ("all", "no_gate")
         if any(self._model.nodes[host].is_old for host in change.followed):
             return accept not in ("all", "no_gate")
         return change.may_have_losses and accept not in ("all", "no_gate") and not (accept and is_reviewed)
@@ -269,10 +307,7 @@ class Windows:
         model = self._model
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
-        # docs/runbook.md, "Select the run": an earlier failure keeps the run until an apply succeeds on its hosts, and
-        # a rollback stops rather than undo the later changes of a role.
-        if set(model.attempts) - {"written"} and not run.changed():
-            nodes = []
+        # docs/runbook.md, "Select the run": a rollback stops rather than undo the later changes of a role.
         demand(not (run.code and nodes) or any(node.has_later_changes for node in nodes), 3, "the rollback has failed")
         for host, node in model.nodes.items():
             if not run.code and any(node is undone for undone in nodes):
@@ -283,16 +318,27 @@ class Windows:
         self._world.check_connections(3)
 
 
-def _playbook(way, serial):
+def _check_refusal(run, change, written):
+    demand(not written or (change.two_plays and written == [FIRST_HOST]), 3,
+           f"the run was refused after it had changed {written}")
+    if any(change.old[host] != change.new[host] for host in written):
+        demand("already written" in run.flat and "No node was changed" not in run.flat, 3,
+               f"the refusal does not say that {written} has changed")
+
+
+def _playbook(way, serial=False, two_plays=False, pin=False):
     if way == "role":
-        return ["serial.yml" if serial else "site.yml"]
+        name = "two.yml" if two_plays else "serial.yml" if serial else "site.yml"
+        return [f"pinned-{name}" if pin == "play" else name]
     return ["metal.nodenet.apply", *(["-e", "nodenet_serial=1"] if serial else [])]
 
 
 def _gate_options(review, pin, accept):
     if accept == "no_gate":
         return ["-e", '{"node_refuse": []}']
-    options = ["-e", "nodenet_plan=reports/reviewed.json"] if pin else []
+    options = ["-e", f"nodenet_plan={PLAN}"] if pin is True else []
+    if pin and review.is_strict:
+        return [*options, *_STRICT]
     names = {"all": "*", "printed": review and review.printed}
     if names.get(accept):
         options += ["-e", f"nodenet_accept={names[accept]}"]

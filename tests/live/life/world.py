@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import resource
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from ipaddress import ip_address
 
 from live.life import traffic_model
@@ -17,7 +17,7 @@ from live.life.fleet_model import FleetModel
 from live.life.machine import LifeMachine
 from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
 from support.random_windows import SERVICES, node_port
-from support.window_network import ALL_NODES, ON_ETH1, WindowNetwork, version_of
+from support.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
 
 #: CONTRIBUTING.md has these numbers, too.
 PROMISES = {
@@ -82,6 +82,17 @@ class World:
         self.model.pod += 1
         self.cluster.replace_pod(self.model.pod)
         self.model.follow()
+
+    @contextmanager
+    def without_pods(self, pods):
+        """Take the routes to some pods from their nodes for a while. Calico's route for their block stays."""
+        places = [(self.network.hosts[ALL_PODS[pod][0]], address, f"cali{pod}")
+                  for pod in pods for address in ALL_PODS[pod][1].values()]
+        for host, address, _link in places:
+            host.exec("ip", "route", "replace", "blackhole", address)
+        yield
+        for host, address, link in places:
+            host.exec("ip", "route", "replace", address, "dev", link)
 
     def export(self, kind="new"):
         """Write the cluster file. ``kind``: ``new``, ``incomplete``, or ``old`` to keep the present one."""

@@ -69,6 +69,22 @@ def plan_hash(plans: Iterable[tuple[str, FamilyPlan, Sequence[SetChange]]]) -> s
     return digest.hexdigest() if changes else ""
 
 
+def _own_changes(plan: FamilyPlan) -> list[object]:
+    """List what changes, without the order and the other rules of shared chains."""
+    return [change for table in plan.tables for change in (
+        *((table.table, chain.name, chain.rules, before) for chain, before in table.writes),
+        *sorted(table.removals.items()),
+        *((edit.parent, rule, rule in edit.after) for edit in table.edits
+          for rule in sorted({*edit.before} ^ {*edit.after})))]
+
+
+def own_hash(plans: Iterable[tuple[str, FamilyPlan, Sequence[SetChange]]]) -> str:
+    """Like :func:`plan_hash`, but another module can write first without changing the result."""
+    changes = [(label, change) for label, plan, sets in plans
+               for change in (*_own_changes(plan), *map(_set_parts, sets))]
+    return hashlib.sha256(json.dumps(changes).encode()).hexdigest() if changes else ""
+
+
 def _table_parts(table: TablePlan) -> list[str]:
     """List everything that changes. Each list of rules starts with its length, so that the result is unambiguous."""
     parts = [table.table, str(len(table.writes)), str(len(table.removals)), str(len(table.edits))]

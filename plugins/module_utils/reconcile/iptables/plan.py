@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ...finding import Message
@@ -18,7 +19,7 @@ from ...netfilter.kernel.native_rules import has_placeholder
 from ...netfilter.model import CurrentSet
 from ...netfilter.plan.diff import rule_diffs, set_diffs
 from ...netfilter.plan.sets import keep_referenced_sets, plan_sets, without_repairs
-from ...netfilter.plan.summary import count_changes, count_members, plan_hash
+from ...netfilter.plan.summary import count_changes, count_members, own_hash, plan_hash
 from ...netfilter.plan.tables import EMPTY_TABLE, plan_family
 from ...netfilter.saved.native_tables import with_comments
 from ...node_state.from_kernel import KernelState
@@ -63,12 +64,12 @@ class IptablesPlan:
     def summary(self) -> PlanSummary:
         """Return what the plan changes."""
         plans = [change.plan for change in self.changes]
+        parts = [(change.state.current.label, change.plan, without_repairs(change.sets)) for change in self.changes]
         return PlanSummary(
             bool(self), [note for plan in plans for note in plan.notes],
             {**count_changes(plans), "set_members": count_members([one for change in self.changes
                                                                    for one in change.sets])},
-            plan_hash([(change.state.current.label, change.plan, without_repairs(change.sets))
-                       for change in self.changes]))
+            plan_hash(parts), partial(own_hash, parts))
 
     def stale_flows(self) -> list[FlowSelector]:
         """Return the flows that are stale when the node has its desired state."""
@@ -103,6 +104,13 @@ class IptablesPlan:
                                            _find_set(self._node, change, changed_sets) if changed_sets else None)
                 yield RulesChange(before, after, changed_sets, known_pods(family, self._dataplane.pods)._replace(
                     names=self._dataplane.address_names(before, after)))
+
+    def rules_in(self, chain: str) -> Iterator[tuple[Sequence[str], Sequence[str]]]:
+        """Yield the rules of a chain before and after the run, for each table."""
+        for change in self.changes:
+            for name, after in change.tables_after.items():
+                before = change.state.current.dump.tables.get(name)
+                yield before.chains.get(chain, ()) if before else (), after.chains.get(chain, ())
 
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""

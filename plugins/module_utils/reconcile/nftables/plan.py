@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.fingerprint import current_generation, nft_identity
-from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftChain, NftTable
 from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
 from ...node_state.from_kernel import KernelState
 from ...trace.compare.nftables_changes import changed_part
@@ -90,6 +90,12 @@ class NftablesPlan:
             if plan:
                 rules = read_node_rules(self._node, tool.family, self._dataplane.node_addresses)
                 yield self._with_tables(RulesChange(rules, rules), *changed_part(plan, rules.local))
+
+    def rules_in(self, chain: str) -> Iterator[tuple[Sequence[str], Sequence[str]]]:
+        """Yield the rules of a chain before and after the run, for each table."""
+        for state in self._states:
+            before, after = state.current or EMPTY_TABLE, state.desired or EMPTY_TABLE
+            yield before.chains.get(chain, NftChain()).rules, after.chains.get(chain, NftChain()).rules
 
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""

@@ -5,14 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
-from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftChain
 from ...netfilter.nftables.part_plan import PartPlan
 from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
 from ...node_state.from_kernel import KernelState
@@ -87,6 +87,11 @@ class SharedTablePlan:
             if plan:
                 rules = read_node_rules(self._context.node, family)
                 yield self.rules_around(RulesChange(rules, rules))
+
+    def rules_in(self, chain: str) -> Iterator[tuple[Sequence[str], Sequence[str]]]:
+        """Yield the rules of a chain before and after the run, for each table."""
+        for plan in self.parts.values():
+            yield plan.before.chains.get(chain, NftChain()).rules, plan.after.chains.get(chain, NftChain()).rules
 
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""

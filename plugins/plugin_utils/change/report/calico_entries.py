@@ -22,6 +22,8 @@ from .change_warnings import lift_warnings, warnings_of
 from .effect_lines import effect_lines
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
+_LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
+         "with tasks_from: review")
 _STOPPED = {"drop": "dropped", "reject": "rejected"}
 
 
@@ -56,7 +58,7 @@ def _movement(floating: FleetFloatingIP) -> tuple[str, str, bool]:
 def _floating_ip_warning(floating: FleetFloatingIP) -> str:
     if not floating.after:
         return "no node of this plan will have it"
-    obstacle = floating.obstacle.text if floating.obstacle else ""
+    obstacle = floating.obstacle.text if floating.obstacle else _LATE if floating.arrives_late else ""
     if len(floating.after) > 1:
         holders = f"{len(floating.after)} nodes will have it: {compact_hosts(list(floating.after))}"
         return f"{holders}; {obstacle}" if obstacle else holders

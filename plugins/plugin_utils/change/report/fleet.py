@@ -54,7 +54,7 @@ class Fleet:
     warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The ``plan_sha256`` of each module, by host.
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
-    #: What the plan shows of the losses of each host, also of those that another host makes up for.
+    #: What the summary shows of the losses of each host.
     losses: dict[str, list[str]] = field(default_factory=dict)
     verdict: Verdict = field(default_factory=Verdict)
     #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
@@ -91,11 +91,11 @@ class Fleet:
 
 def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
                shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None,
-               has_all_hosts: bool = False) -> Fleet:
+               has_all_hosts: bool = False, turns: Mapping[str, int] | None = None) -> Fleet:
     """Read the results ``<results>/<host>/<module>.json`` of all hosts, and judge them. Raises ``ReportError``.
 
     ``shown``: the losses of each host in a pinned plan. ``remarks``: those of a preview; None for a plan.
-    ``has_all_hosts``: neither ``--limit`` nor batches have left out a host.
+    ``has_all_hosts``: neither ``--limit`` nor batches have left out a host. ``turns``: see ``HostEvidence``.
     """
     fleet = Fleet()
     groups: dict[str, Group] = {}
@@ -115,12 +115,20 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
         alone[host] = _of_one_host(host, modules, outlook)
         _add_to_group(fleet, groups, host, modules, outlook)
     fleet.groups = sort_groups(groups.values())
-    fleet.verdict = judge(evidence, list(fleet.failed), remarks)
+    _add_verdict(fleet, evidence, turns or {}, remarks)
     _add_summary(fleet, alone, evidence, remarks)
     fleet.expectations = checked_expectations(evidence, fleet.verdict, has_all_hosts and not fleet.failed)
     of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
     fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
     return fleet
+
+
+def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], turns: Mapping[str, int],
+                 remarks: Remarks | None) -> None:
+    verdict = fleet.verdict = judge({host: known._replace(turn=turns.get(host, 0)) for host, known in evidence.items()},
+                                    list(fleet.failed), remarks)
+    fleet.losses = {host: keys for host in fleet.losses
+                    if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
 
 
 def _of_one_host(host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> Group:

@@ -37,8 +37,8 @@ def write_plan(path: str, content: Mapping[str, Any]) -> None:
 def read_plan(path: str) -> dict[str, Any]:
     """Return a plan of any release in the current format. Raises ``StateError``."""
     try:
-        with open(path, encoding="utf-8") as file:
-            stored = json.load(file)
+        # From bytes, the parser also accepts a byte order mark.
+        stored = json.loads(Path(path).read_bytes())
     except (OSError, ValueError) as error:
         raise StateError(f"{path} is not a plan: {error}") from None
     if not isinstance(stored, dict) or PLAN.key not in stored:
@@ -59,6 +59,13 @@ def read_plan(path: str) -> dict[str, Any]:
         if not isinstance(review, dict) or not isinstance(review.get(key), kind):
             raise StateError(f"{path} is damaged: review has no valid {key}")
     return plan
+
+
+def snapshot_path(plan: Mapping[str, Any], path: str) -> str:
+    """Return the snapshot of the plan in ``path``: the one beside it, because its folder can have moved."""
+    planned = str(plan["snapshot"].get("path"))
+    beside = Path(path).with_name("snapshots") / Path(planned).name
+    return str(beside) if os.path.isfile(beside) else planned
 
 
 def _is_group_of_pins(group: Any) -> bool:

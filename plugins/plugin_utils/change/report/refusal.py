@@ -15,6 +15,7 @@ from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
+from ...common.written import written_so_far
 from ..verdict import Harm, Risk, Ruling, Verdict
 from .entries import Entry
 from .plan_file import PLAN_AGAIN
@@ -69,7 +70,7 @@ def not_as_planned(problems: Mapping[str, str]) -> str:
     for host, problem in problems.items():
         hosts_by_problem.setdefault(problem, []).append(host)
     causes = first_of((f"{compact_hosts(hosts)}: {problem}" for problem, hosts in hosts_by_problem.items()), ". ")
-    return f"{compact_hosts(problems)}: not as planned. No node was changed, so {PLAN_AGAIN}. {causes}"
+    return f"{compact_hosts(problems)}: not as planned. {written_so_far()}, so {PLAN_AGAIN}. {causes}"
 
 
 def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:

@@ -17,7 +17,16 @@ from ansible.errors import AnsibleActionFail
 
 from ....module_utils.finding import ERROR, NOTE, Code
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX
-from ....module_utils.reconcile.result import CAUSES, LEFT_NODES, REMOVES_ALL, RUNNING_PROGRAMS, SAME_OBJECTS, SUMMARY
+from ....module_utils.reconcile.result import (
+    CAUSES,
+    HELD_ADDRESSES,
+    LEFT_NODES,
+    OWN_SHA256,
+    REMOVES_ALL,
+    RUNNING_PROGRAMS,
+    SAME_OBJECTS,
+    SUMMARY,
+)
 from ..files import write_private
 
 #: The first word of the message about a failed connection.
@@ -75,7 +84,8 @@ class Recorder:
 
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
-    private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL)
+    private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
+               OWN_SHA256)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
