@@ -31,9 +31,9 @@ class ActionModule(Step):
 
     def step(self, cluster: str, run_id: str) -> dict[str, Any]:
         """Return the diffs of all modules. ``armed`` is the run whose guard is armed, also after a failure."""
-        settings = Window.of_host(self.host)
+        settings, judged = Window.of_host(self.host), HostRecord.read(self.host)
         modules = NodeModules(self, self.variables, cluster,
-                              HostRecord(self.host, approved=HostRecord.read(self.host).approved))
+                              HostRecord(self.host, approved=judged.approved, followed=judged.followed))
         armed, start = "", time.monotonic()
         if settings.has_guard:
             result = modules.guard({"state": "armed", "run_id": run_id, "timeout": settings.guard_timeout},

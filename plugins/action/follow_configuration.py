@@ -80,6 +80,9 @@ def _warn_about_rights(access: Mapping[str, str], source: str) -> None:
     try:
         rights = write_rights(access)
     except ApiError as error:
+        if error.status == 401:
+            raise AnsibleActionFail(f"{_SUBJECT}: the API server refuses the credentials in {source}: {error}. The "
+                                    "node keeps those that it has") from None
         display.warning(f"The rights of the credentials in {source} could not be checked: {error}. {advice}")
         return
     if rights:

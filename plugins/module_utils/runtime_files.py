@@ -26,6 +26,10 @@ from .stored.formats import RUNTIME_RECORD
 FOLLOW_STATUS = "follow-status"
 #: When that program has last ended in order.
 FOLLOW_STOPPED = "follow-stopped"
+#: Exists while the rules can be newer than the objects that it has saved.
+FOLLOW_UNSAVED = "follow-unsaved"
+#: How often it has started without loading the cluster or ending in order.
+FOLLOW_STARTS = "follow-starts"
 
 _FOLDER = "/run/nodenet"
 #: Returns a number that identifies a network namespace until the next reboot (since Linux 5.14).

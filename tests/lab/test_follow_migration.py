@@ -123,7 +123,7 @@ def _check_credentials(lab: Lab, output: str) -> None:
 
 @pytest.mark.timeout(1800)
 def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
-    install, stop_proxy, apply = _steps("From kube-proxy to follow")
+    install, apply, stop_proxy = _steps("From kube-proxy to follow")
     start_proxy, remove, list_events, restart_proxy, clean_up = _steps("Back to kube-proxy")
     selector = _node_selector(lab)
     lab.kubectl("patch", "service", "ingress", "-p", json.dumps({"spec": {

@@ -339,7 +339,11 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         """Accept the events that kube-proxy writes."""
-        self._send(201, json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if refusal := self._refusal():
+            self._error(*refusal)
+        else:
+            self._send(201, body)
 
     def _refusal(self) -> tuple[int, str] | None:
         """Return status and message for a client without valid credentials."""

@@ -15,13 +15,16 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ..cluster.input import cluster_objects
+from ..cluster.input import ClusterFile, cluster_objects, read_input
 from ..cluster.kinds import markers
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
 from ..reconcile.states import ModuleOptions
-from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, has_run, is_running, read_runtime_file
+from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, FOLLOW_UNSAVED, has_run, is_running, read_runtime_file
 from ..state_dir import FOLLOW, StateDir
+from .commit_confirm.guard import configurations_in_force
+from .follow.followed import FollowedObjects, objects_for
+from .follow.resources import follows_cluster, needed_resources
 from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
 from .installed_agent import agent_path, check_agent, reads_current_formats
 from .last_applied import Configuration, cluster_copy
@@ -36,6 +39,7 @@ _RETRY_SECONDS = 0.1
 _PROXY_TABLE = "kube-proxy"
 _CONSEQUENCE = ("So this run uses the objects of the controller, whose endpoints may be older than those of the "
                 "node's rules")
+_HOW_TO_UPDATE = "For newer ones, repair nodenet-follow, or let metal.nodenet.apply read the cluster from the API"
 
 
 class FollowedInput(NamedTuple):
@@ -43,8 +47,10 @@ class FollowedInput(NamedTuple):
 
     #: By kind. None if the run uses the objects of its task.
     objects: dict[str, list[Any]] | None = None
-    #: Why it does that, although the node has a follower.
+    #: What the run does because the follower has no current objects.
     warning: str = ""
+    #: Why the run must change no rules: they can be newer than all objects that it can get.
+    refusal: str = ""
 
     def merged(self, task: ModuleOptions, warnings: list[str]) -> Sequence[Any] | None:
         """Return the objects in the task's cluster file, with the follower's in place of those of the same kinds."""
@@ -107,14 +113,39 @@ def _may_be_starting(state_dir: StateDir, waited: float) -> bool:
     return bool(0 <= time.time() - read_runtime_file(FOLLOW_STOPPED).get("time", 0) < _RESTART_TIME)
 
 
-def followed_input(state_dir: StateDir, module: str) -> FollowedInput:
-    """Return the input for a run that holds the lock."""
+def followed_input(state_dir: StateDir, module: str, read_at: float | None) -> FollowedInput:
+    """Return the input for a run that holds the lock. ``read_at``: when it has read its own objects from the API."""
     answer = ask_follower(module, with_objects=True)
     if answer.state == FollowerState.CURRENT:
         return FollowedInput(answer.objects)
     if answer.state == FollowerState.UNFOLLOWED:
         return FollowedInput()
-    return FollowedInput(warning=f"nodenet-follow {_problem(state_dir, answer)}. {_CONSEQUENCE}")
+    problem, configurations = f"nodenet-follow {_problem(state_dir, answer)}", configurations_in_force(state_dir)
+    present = next((applied for applied in configurations if applied.module == module), None)
+    is_older = answer.state == FollowerState.SILENT and _has_older_follower(state_dir)
+    if present is None or not follows_cluster(present) or is_older:
+        return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
+    saved, unsaved = FollowedObjects(state_dir, lambda _warning: None), read_runtime_file(FOLLOW_UNSAVED)
+    if read_at and read_at > (unsaved.get("time") or saved.changed_at()):
+        return FollowedInput(warning=f"{problem}. So this run uses the objects that it has read from the API")
+    warning = f"{problem}. So this run keeps the last objects of the node, and changes only options. {_HOW_TO_UPDATE}"
+    if answer.objects is not None and answer.source in ("", present.source):
+        return FollowedInput(answer.objects, warning)
+    objects = objects_for(present, saved.read(configurations))
+    if present.source in unsaved.get("sources", ()):
+        return FollowedInput(objects or {}, warning, f"{problem}, and the rules can be newer than its saved objects. "
+                                                     f"So this run does not change them. {_HOW_TO_UPDATE}")
+    if objects is None and not saved.changed_at():
+        # The follower has never written, so the rules have the objects of an earlier run.
+        return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
+    return FollowedInput(objects or _stored_objects(present), warning)
+
+
+def _stored_objects(present: Configuration) -> dict[str, list[Any]]:
+    """Return the objects with which an earlier run has replaced those of the follower."""
+    items = read_input(ClusterFile((present.params or {})["cluster"]), [])
+    return {resource.kind: [item for item in items if item.get("kind") == resource.kind]
+            for resource in needed_resources([present])}
 
 
 def _problem(state_dir: StateDir, answer: FollowerAnswer) -> str:
@@ -128,7 +159,7 @@ def _problem(state_dir: StateDir, answer: FollowerAnswer) -> str:
     return "does not answer" if is_running(FOLLOW) else "is stopped"
 
 
-def input_for_check(state_dir: StateDir, module: str, node: NodeState) -> FollowedInput:
+def input_for_check(state_dir: StateDir, module: str, node: NodeState, read_at: float | None) -> FollowedInput:
     """Return the input for a run in check mode, and read the rules that belong to it into a new node state.
 
     The follower waits only while the rules are read, and not for the whole plan.
@@ -137,7 +168,7 @@ def input_for_check(state_dir: StateDir, module: str, node: NodeState) -> Follow
     if fact not in node.facts:
         wait_for_follower(state_dir, module, may_write=False)
         with locked(state_dir, holder=None):
-            node.facts[fact] = followed = followed_input(state_dir, module)
+            node.facts[fact] = followed = followed_input(state_dir, module, read_at)
             for family in node.families() if followed.objects else ():
                 read_node_rules(node, family)
                 nftables_tables(node, family, [_PROXY_TABLE])

@@ -62,14 +62,14 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
         guard.check_run_id(options.guard)
     followed, has_follower = FollowedInput(), may_be_followed(params)
     if has_follower and options.check_mode:
-        followed = input_for_check(state_dir, module.name, context.node)
+        followed = input_for_check(state_dir, module.name, context.node, params.cluster_read_at)
     elif has_follower:
         wait_for_follower(state_dir, module.name, context.may_write)
     with _lock(state_dir, options, module.name):
         if not options.check_mode:
             finish_confirmation(state_dir)
         if has_follower and not options.check_mode:
-            followed = followed_input(state_dir, module.name)
+            followed = followed_input(state_dir, module.name, params.cluster_read_at)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
         with later_changes.withdrawn_if_undone(state_dir, module.name):
             return _Session(module, params, earlier, state_dir, context, followed).run()
@@ -89,7 +89,7 @@ class _Session:
                  state_dir: StateDir, context: RunContext, followed: FollowedInput) -> None:
         self._stored = last_configuration(state_dir, module.name, task.guard is not None)
         warnings = [followed.warning] if followed.warning else []
-        self._follower_warning = followed.warning
+        self._follower_warning, self._follower_refusal = followed.warning, followed.refusal
         #: None unless the run has the objects of the follower.
         self._followed_objects = followed.merged(task, warnings)
         context.warnings += warnings
@@ -158,7 +158,25 @@ class _Session:
         # The plan for a shared table decides how much of it is read.
         if self._detection.table and self._module.absent_part is None:
             self._context.read_ahead(self._detection.table)
-        return run(self._context, self._build, self._before_write, self._commit, self._check_plans)
+        return run(self._context, self._build, self._before_write, self._commit, self._check_plans,
+                   self._leaves_rules_to_proxy)
+
+    def _leaves_rules_to_proxy(self, dataplane: Dataplane, plans: Sequence[DataplanePlan]) -> bool:
+        """Return whether the run only stores options for the follower, because kube-proxy has their rules.
+
+        Both get each change of endpoints at a slightly different time, so these do not count.
+        """
+        review, options = self._module.review, self._options
+        if self._followed_objects is None or review is None or options.takeover or not options.remember:
+            return False
+        if not any(program.is_process for program in dataplane.other_programs()):
+            return False
+        detection = replace(self._detection, objects=self._detection.objects or self._followed_objects)
+        if any(plans) and review(detection, self._context, plans)["changes"]:
+            return False
+        if self._is_guarded and self._stored.params is None:
+            self._options_before = {}
+        return True
 
     def _build(self) -> Dataplane:
         if self._followed_objects is not None:
@@ -176,6 +194,8 @@ class _Session:
         return self._module.build(self._params, objects, self._context)
 
     def _check_plans(self, plans: Sequence[DataplanePlan]) -> None:
+        if self._follower_refusal and any(plans):
+            raise StateError(self._follower_refusal)
         if self._plan_check:
             self._plan_check(plans)
         is_handover = self._is_guarded and self._followed_objects is not None and self._stored.params is None
@@ -187,6 +207,10 @@ class _Session:
         """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
         if not self._context.may_write:
             raise WriteNeeded(self._follower_warning)
+        if self._task.expect_followed not in (None, self._followed_objects is not None):
+            judged = "nodenet-follow" if self._task.expect_followed else "the controller"
+            raise StateError(f"the changes were judged with the objects of {judged}, which the run would no longer "
+                             "use. Nothing was written. Run it again")
         self._state_dir.check_versions()
         if self._options.remember:
             check_agent(self._state_dir)
@@ -228,7 +252,7 @@ class _Session:
         if options.state == "present":
             kept = self._module.kept(self._params, result.plans[0]) if result.plans else None
             self._configuration = self._configuration._replace(kept=kept, markers=find_markers(result))
-        if self._follower_warning and result.changed:
+        if self._follower_warning and self._followed_objects is None and result.changed:
             self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
             self._before_write()

@@ -45,6 +45,8 @@ class WatchOptions(NamedTuple):
     may_poll: bool = False
     #: Seconds after which to look again whether Calico has moved to its other API group. No watch tells that.
     group_period: float = 60.0
+    #: Whether to ask after a failure if versions have gone back, as by a restore of etcd. No watch tells that.
+    checks_version: bool = False
     #: Takes the reason for which the objects may not be those that Calico reads.
     warn: Callable[[str], None] | None = None
 
@@ -119,7 +121,8 @@ class Watcher:
     def attempt(self, seconds: int) -> float:
         """Watch once for so many seconds, after a list if one is needed. Return the seconds until the next attempt."""
         try:
-            if not self.version or time.monotonic() >= self._next_group_check and self._has_moved():
+            if not self.version or self._has_gone_back() or (
+                    time.monotonic() >= self._next_group_check and self._has_moved()):
                 self._list()
             if not self.is_polling:
                 self._watch(seconds)
@@ -163,6 +166,12 @@ class Watcher:
         self._receiver.replace(items)
         self.path, self._best_path = path, groups.paths(self._resource)[0]
         self._reach(version, False)
+
+    def _has_gone_back(self) -> bool:
+        if not (self._failing and self._options.checks_version):
+            return False
+        newest = next(Pager(self._transport, 1, self._options.silence).pages(self._resource, self.path)).version
+        return not (str(newest).isdecimal() and self.version.isdecimal()) or int(newest) < int(self.version)
 
     def _has_moved(self) -> bool:
         """Return whether Calico now reads the objects from its other API group."""

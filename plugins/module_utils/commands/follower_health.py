@@ -20,7 +20,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, node_path
 from ..node_state.parts.follower import FollowerFault, FollowerHealth
 from ..node_state.state import NodeState
-from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, runtime_path
+from ..runtime_files import FOLLOW_STARTS, FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, runtime_path
 from ..state_dir import FOLLOW, StateDir
 
 #: Seconds for which a fault must last. systemd restarts the follower after 2, and a watch after a failure takes 2.
@@ -28,6 +28,8 @@ _GRACE_TIME = 5.0
 _RETRY_SECONDS = 0.25
 #: Seconds that one update of a very large cluster can take.
 _UPDATE_TIME = 60.0
+#: One crash is no fault, if the next process works.
+_MOST_STARTS = 2
 _PROXY = KUBE_NAT_CHAINS.name
 
 
@@ -74,6 +76,8 @@ def _fault(state_dir: StateDir, replaces_proxy: bool) -> tuple[FollowerFault, st
         return FollowerFault.FAILING if _is_running() else FollowerFault.STOPPED, str(error)
     if not _is_running():
         return FollowerFault.KILLED if read_runtime_file(FOLLOW_STATUS) else FollowerFault.STOPPED, ""
+    if (starts := read_runtime_file(FOLLOW_STARTS).get("count", 0)) > _MOST_STARTS:
+        return FollowerFault.FAILING, f"it has started {starts} times without finishing an update"
     # The question would start the watches for services in a follower that has none.
     answer = ask_follower(_PROXY, with_objects=False) if replaces_proxy else FollowerAnswer(FollowerState.SILENT)
     if answer.state == FollowerState.LOADING:

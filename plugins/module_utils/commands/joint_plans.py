@@ -34,7 +34,7 @@ def begin_whole_run(runs: Sequence[ModuleRun]) -> WholeRun:
     for definition, params in runs:
         task = definition.options.from_params(with_one_file(params), True)
         if definition.has_services and may_be_followed(task):
-            input_for_check(StateDir(task.state_dir), definition.name, node)
+            input_for_check(StateDir(task.state_dir), definition.name, node, task.cluster_read_at)
     return WholeRun((PROXY_TABLE, CALICO_TABLE), node)
 
 

@@ -97,7 +97,7 @@ def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], param
     task = definition.options.from_params(with_one_file(params), True)
     state_dir, given = StateDir(task.state_dir), params
     if definition.has_services and may_be_followed(task):
-        followed = input_for_check(state_dir, definition.name, whole.node).merged(task, [])
+        followed = input_for_check(state_dir, definition.name, whole.node, task.cluster_read_at).merged(task, [])
         if followed is not None:
             return followed
     if task.state == "present" and task.cluster:

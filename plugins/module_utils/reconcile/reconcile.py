@@ -73,7 +73,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     writes = changed and not options.check_mode
     others = () if options.takeover else other_programs()
     if others:
-        warning = _about_others(others)
+        warning = about_others(others)
         if writes:
             raise NetfilterError(warning.evidence)
         context.warnings.append(warning)
@@ -104,11 +104,13 @@ def with_traffic(result: RunResult, traffic: TrafficEffects, context: RunContext
     return result._replace(summary=summary, traffic=traffic)
 
 
-def _about_others(others: Sequence[OtherProgram]) -> Finding:
+def about_others(others: Sequence[OtherProgram], consequence: str = "") -> Finding:
+    """Return the warning that other programs manage the rules."""
     running = tuple(dict.fromkeys(program.name for program in others if program.is_process))
     advice = "Stop it first, or set takeover: true" if running else (
         "Stop it first if it still runs. Then set takeover: true")
-    return Finding(OTHER_PROGRAM, WARNING, "", running, len(running), f"{describe(others)}. {advice}.", "")
+    return Finding(OTHER_PROGRAM, WARNING, "", running, len(running),
+                   f"{describe(others)}. {consequence or advice}.", "")
 
 
 def _flows_before_write(plan: RunPlan, selectors: Sequence[FlowSelector], context: RunContext) -> list[Flow]:

@@ -10,9 +10,9 @@ from collections.abc import Callable, Sequence
 from ..netfilter.kernel.repetition import renew_limit
 from ..netfilter.model import FAMILIES
 from .context import RunContext
-from .dataplane import Dataplane, DataplanePlan, RunPlan
+from .dataplane import Dataplane, DataplanePlan, PlanSummary, RunPlan
 from .definition import PlanCheck
-from .reconcile import reconcile
+from .reconcile import about_others, reconcile
 from .replacement import Replacement
 from .result import RunResult
 
@@ -20,11 +20,12 @@ from .result import RunResult
 def run(context: RunContext, build: Callable[[], Dataplane],
         before_write: Callable[[], None] = lambda: None,
         after_write: Callable[[RunResult], None] = lambda _result: None,
-        check_plans: PlanCheck = lambda _plans: None) -> RunResult:
+        check_plans: PlanCheck = lambda _plans: None,
+        leaves_rules: Callable[[Dataplane, Sequence[DataplanePlan]], bool] = lambda *_planned: False) -> RunResult:
     """Carry out any state in any dataplane. The warnings are in ``context``.
 
     ``build`` reads the module's input. See ``reconcile`` for ``before_write`` and ``after_write``.
-    ``check_plans`` is called before them, also in check mode.
+    ``check_plans`` is called before them, also in check mode. With ``leaves_rules``, another program writes them.
 
     Raises ``NetfilterError``, and what ``build`` raises for invalid input.
     """
@@ -46,6 +47,9 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
         plans = [plan] if removal is None else [plan, removal]
+        if leaves_rules(dataplane, plans):
+            context.warnings.append(about_others(dataplane.other_programs(), "This run leaves the rules to it"))
+            return RunResult(PlanSummary(), timings=context.timer.timings, plans=plans)
         check_plans(plans)
         result = reconcile(run_plan(plans, context), dataplane.other_programs, context,
                            before_write, lambda written: after_write(written._replace(plans=plans)))

@@ -74,6 +74,9 @@ class ModuleOptions(RunOptions):
     cluster: str | None = option("list", elements="path")
     remote_src: bool = option("bool", False)
     cluster_sha256: str | None = option("str")
+    #: For a followed node: when the run has read ``cluster`` from the API, and the source that its verdict has judged.
+    cluster_read_at: float | None = option("float")
+    expect_followed: bool | None = option("bool")
     node_name: str | None = option("str")
     node_candidates: Sequence[str] | None = option("list", elements="str")
     #: Only some modules have these three as options.

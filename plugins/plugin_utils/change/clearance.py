@@ -32,6 +32,8 @@ def clear_for_writing(module: str, options: Options, record: HostRecord, gate: G
     """
     if record.approved.get(module) == judged_digest(options):
         leave_to_verdict(module, options, gate)
+        if options.values.get("cluster") and module in record.followed:
+            options.values["expect_followed"] = record.followed[module]
         return
     # No verdict has seen these options. The module judges them alone, and knows no accepted names.
     refused = list(gate.refused_by(module))

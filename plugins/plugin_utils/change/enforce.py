@@ -142,7 +142,7 @@ class EnforcedPlan:
     def _differences_of_followed(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules,
                                  planned_edits: Sequence[str]) -> Iterator[str]:
         if not result.get("followed"):
-            yield f"{module}: it was planned with the objects of nodenet-follow, which is now stopped or outdated"
+            yield f"{module}: it was planned with the objects of nodenet-follow, which this run would replace"
             return
         options = (self._pinned("options", host) or {})[module]
         causes = list(changed_options(module, options, modules.options(module)))

@@ -64,8 +64,8 @@ class StepResult(NamedTuple):
 
 
 def digest_of(options: Mapping[str, Any]) -> str:
-    """Return a hash of the options of a step, without ``refuse``, which only concerns changes."""
-    text = json.dumps(sorted({**options, "refuse": None}.items()), default=str)
+    """Return a hash of the options of a step, without those that only concern changes."""
+    text = json.dumps(sorted({**options, "refuse": None, "expect_followed": None}.items()), default=str)
     return hashlib.sha256(text.encode()).hexdigest()
 
 
@@ -91,6 +91,8 @@ class HostRecord:
     judged: dict[str, str] = field(default_factory=dict)
     #: The same after a verdict has let the host write.
     approved: dict[str, str] = field(default_factory=dict)
+    #: Whether each of these modules was judged with the objects of the follower.
+    followed: dict[str, bool] = field(default_factory=dict)
     #: Why the host has failed.
     error: str = ""
 

@@ -249,7 +249,7 @@ class NodeModules:
         known = self._result(module, options, demands.is_judged_later or bool(self.action._task.check_mode))
         self.sent[module], result = known.sent, self._steps.with_ansible_fields(known.result)
         result = self._with_contradictions(module, options, result)
-        self.record.judged[module] = judged_digest(options)
+        self.record.judged[module], self.record.followed[module] = judged_digest(options), bool(result.get("followed"))
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
     def _result(self, module: str, options: Options, is_check: bool) -> StepResult:

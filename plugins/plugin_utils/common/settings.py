@@ -63,7 +63,8 @@ _SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
-_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks")
+_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks", "cluster_read_at",
+             "expect_followed")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
@@ -221,8 +222,9 @@ def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Varia
     options.values.pop("exclusive", None)
     of_defaults = {name: arguments[name] for name in arguments.keys() - {"exclusive", *given.values}}
     snapshot = variables.raw.get("fleet_snapshot") or {}
-    if "blanks" in snapshot and snapshot["sha256"] in str(options.values.get("cluster")):
-        blanks += read_blanks(snapshot["blanks"])
+    if "sha256" in snapshot and snapshot["sha256"] in str(options.values.get("cluster")):
+        blanks += read_blanks(snapshot.get("blanks"))
+        options.values.update(_with_a_value({"cluster_read_at": snapshot.get("read_at")}))
     _add_blanks(options, [*blanks, *_blanks_of_task(module, of_defaults)])
     if variables.get("fleet_removes"):
         options.values["remember"] = was_stored

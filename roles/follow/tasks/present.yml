@@ -2,12 +2,15 @@
 - name: Check options and credentials
   ansible.builtin.import_tasks: check.yml
 
-- name: Install the node agent
+# A running program ends when another version is installed. That comes last, so that one restart has all changes.
+- name: Find the Python for the node agent
   metal.nodenet.node_agent:
     state: present
   vars:
     nodenet_task_options:
       state_dir: follow_state_dir
+  check_mode: true
+  changed_when: false
   register: follow_new_agent
 
 - name: Use the newer Python that the agent has needed also for the modules of Ansible
@@ -50,6 +53,10 @@
 - name: Run the program with systemd
   ansible.builtin.include_tasks: systemd.yml
   when: follow_service_manager == 'systemd'
+
+- name: Install the node agent for another service manager
+  ansible.builtin.import_tasks: agent.yml
+  when: follow_service_manager == 'none'
 
 - name: Show the command for another service manager
   ansible.builtin.debug:

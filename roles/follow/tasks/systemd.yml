@@ -21,13 +21,20 @@
     mode: "0644"
   register: follow_unit
 
+- name: Load the new unit
+  ansible.builtin.systemd_service:
+    daemon_reload: true
+  when: follow_unit is changed  # noqa: no-handler
+
+- name: Install the node agent
+  ansible.builtin.import_tasks: agent.yml
+
 # Check mode does not write the unit, so it cannot enable a new one.
 - name: Enable and start the program
   ansible.builtin.systemd_service:
     name: nodenet-follow.service
     enabled: true
     state: >-
-      {{ 'restarted' if follow_new_agent is changed or follow_configuration is changed or follow_unit is changed
-         else 'started' }}
-    daemon_reload: "{{ follow_unit is changed }}"
+      {{ 'restarted' if (follow_configuration is changed or follow_unit is changed)
+         and follow_installed_agent is not changed else 'started' }}
   when: not ansible_check_mode or follow_unit is not changed

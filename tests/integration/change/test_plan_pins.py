@@ -20,7 +20,7 @@ BASE = {"nodenet_cluster_file": "cluster.json", "node_prerequisites": False, "no
         "node_families": ["ipv4"]}
 REFUSALS = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
 WINDOW = {"nodenet_strict": True, "nodenet_probes": [PROBE], "nodenet_probe_tasks": "tasks.yml",
-          "node_expect": [{"from": "node", "to": "127.0.0.1:22"}],
+          "node_expect": [{"from": "nodes", "to": "127.0.0.1:22"}],
           **dict.fromkeys(REFUSALS, ["dropped"])}
 CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [MAPPING], "calico_nat_masq_pools": [POOL],
           "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"], "calico_nat_host_ips": False}

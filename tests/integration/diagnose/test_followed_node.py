@@ -28,7 +28,7 @@ from support.audits import audit_live, audit_request
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import TOKEN
 from support.explain import follow
-from support.follower import followed_cluster, follower, write_options
+from support.follower import ask, followed_cluster, follower, write_options
 
 CLUSTER = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
 MOVED = [*CLUSTER[:2], endpoint_slice("10.244.1.6")]
@@ -153,3 +153,15 @@ def test_an_archive_and_explain_know_the_follower(agent, api, no_grace, tmp_path
     response = agent.node.run_module(node_audit, {"request": pack(state_request(question, str(agent.folder)))})
     details = str(answer_of(follow(question, lambda _node: state_in(response["response"])), {}).details)
     assert "nodenet-follow was killed" in details and "kube-proxy" not in details
+
+
+@pytest.mark.slow
+def test_a_follower_that_keeps_crashing_while_it_loads_is_a_warning(agent, api, no_grace):
+    # With this lock, the server answers nothing.
+    with api.changed:
+        for starts in (1, 2, 3):
+            with follower(agent) as program:
+                program.wait(lambda: ask(agent.node, 10256, "/livez")[0])
+                assert ("has started 3 times" in warning(agent)) == (starts == 3)
+                program.process.kill()
+                program.process.wait()

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,7 @@ from typing import Any
 import pytest
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
-from support.cluster_api import TOKEN, cluster_api, create_certificates
+from support.cluster_api import TOKEN, cluster_api, create_certificates, tls_api_server
 from support.fleet import Fleet
 from support.follower import apply_cluster, followed_cluster, follower
 from support.playbooks import PlaybookRun, run_plays
@@ -75,3 +76,15 @@ def test_apply_warns_about_nodenet_select_only_while_the_service_runs(nft_agent:
             program.wait(lambda: "left-out" in nft_agent.node.save("ipv4"))
             program.wait_for_update()
             assert IGNORES_SELECT in fleet.playbook("apply", "--check", node_state_dir=str(nft_agent.folder)).ok().flat
+
+
+def test_a_refused_token_fails_the_role_before_it_is_installed(nft_agent: Agent, tmp_path: Path) -> None:
+    with tls_api_server({}) as api:
+        (tmp_path / "kubeconfig").write_text(json.dumps({
+            "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}],
+            "clusters": [{"name": "c", "cluster": api.cluster}], "users": [{"name": "c", "user": {}}]}))
+        run = run_plays(tmp_path, [{"hosts": "nodes", "roles": ["metal.nodenet.follow"]}], {"node1": nft_agent.node},
+                        follow_kubeconfig=str(tmp_path / "kubeconfig"), follow_token="revoked",
+                        follow_state_dir=str(nft_agent.folder), follow_service_manager="none")
+    run.failed("the API server refuses the credentials in follow_token")
+    assert not (nft_agent.folder / "follow").exists()

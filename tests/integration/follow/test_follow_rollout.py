@@ -34,7 +34,7 @@ from support.waiting import wait_until
 pytestmark = pytest.mark.slow
 
 NODES = ["node1", "node2"]
-UNIT = "nodenet-follow.service"
+UNIT, ENDED = "nodenet-follow.service", "stopped. The rules stay"
 #: Seconds by which a port may seem closed for longer than systemd has measured: the checks are samples.
 TOLERANCE = 0.5
 #: Keeps the guard armed until the test writes the probe's exit code.
@@ -175,19 +175,22 @@ def site(tmp_path: Path) -> Iterator[Site]:
 def hand_over(site: Site) -> None:
     with site.step("handover", "node1"):
         site.playbook("follow", "node1").ok()
-        site.machines["node1"].exec("systemctl", "stop", "kube-proxy")
         site.apply("node1", lambda: site.expect("node1", "iptables", False)).ok()
+        site.machines["node1"].exec("systemctl", "stop", "kube-proxy")
         site.expect("node1", "iptables", False)
 
 
 def upgrade(site: Site) -> None:
     assert site.agent("node2") != site.agent("node1")
-    with site.step("upgrade: apply", "node2"):
-        site.apply("node2", lambda: site.expect("node2", "iptables", False)).ok()
-        assert site.agent("node2") == site.agent("node1")
+    ends = site.machines["node2"].log.count(ENDED)
     with site.step("upgrade: follow", "node2"):
         site.playbook("follow", "node2").ok()
+        assert site.agent("node2") == site.agent("node1")
         site.expect("node2", "iptables", False)
+    with site.step("upgrade: apply", "node2"):
+        site.playbook("apply", "node2").ok()
+        site.expect("node2", "iptables", False)
+    assert site.machines["node2"].log.count(ENDED) == ends + 1
 
 
 def change_and_roll_back(site: Site) -> None:
@@ -237,6 +240,8 @@ def test_no_run_sends_a_connection_to_an_endpoint_that_the_node_has_left(site: S
     seen = [(step.name, one) for step in site.steps for one in step.connections + step.untouched]
     assert Counter(name for name, one in seen if one.is_to_left_pod) == {}, "connections to pods that were left"
     assert Counter(name for name, one in seen if one.pod is None) == {}, "connections to no pod"
+    handover = site.steps[0]
+    assert sum(one.is_lost for one in handover.connections) <= sum(one.is_lost for one in handover.untouched)
     for step in site.steps[1:]:
         assert step.closed <= step.restart + TOLERANCE, step.name
         assert step.statuses - {0} == {200}, step.name

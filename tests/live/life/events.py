@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
 from live.life.fleet_model import NodeModel
 from live.life.machine import FOLLOWER
 from live.life.traffic_model import Rules, node_port_networks
@@ -35,7 +37,7 @@ def is_possible(model, step, host):
 
 
 class Events:
-    """Each public method is a step."""
+    """Each public method is a step, except ``api_outage``."""
 
     def __init__(self, world):
         self._world, self._model, self._nodes, self._machines = world, world.model, world.model.nodes, world.machines
@@ -109,7 +111,8 @@ class Events:
         before = system.last_restart(FOLLOWER)
         system.exec("systemctl", "kill", "--signal=KILL", FOLLOWER)
         wait_until(lambda: system.last_restart(FOLLOWER)[1] > before[1], "systemd has started the follower again")
-        self._nodes[host].is_loading = self._nodes[host].is_locked_out
+        node = self._nodes[host]
+        node.is_loading = node.has_unsaved_objects = node.is_locked_out
 
     def stop_follower(self, host):
         self._machines[host].system.exec("systemctl", "stop", FOLLOWER)
@@ -121,14 +124,31 @@ class Events:
     def let_in(self, host):
         self._authorize(host, True)
 
+    @contextmanager
+    def api_outage(self):
+        """Let no follower reach the API server during a step."""
+        def set_reachable(is_reachable):
+            for host in hosts:
+                self._machines[host].balancer.down = not is_reachable
+            for host in hosts:
+                self._wait_for_follower(host, is_reachable)
+
+        hosts = [host for host, node in self._nodes.items() if node.is_followed and not node.is_old]
+        set_reachable(False)
+        yield
+        set_reachable(True)
+
     def _authorize(self, host, may_read):
+        self._world.cluster.authorize(host, may_read)
+        self._machines[host].balancer.cut()
+        self._wait_for_follower(host, may_read)
+
+    def _wait_for_follower(self, host, may_read):
         def has_noticed():
             outdated = (machine.status()["follow"] or {}).get("outdated", {})
             return not outdated if may_read else {"Service", "EndpointSlice"} <= outdated.keys()
 
         node, machine = self._nodes[host], self._machines[host]
-        self._world.cluster.authorize(host, may_read)
-        machine.balancer.cut()
         node.is_locked_out, node.is_loading = not may_read, False
         if node.follower == "running":
             wait_until(has_noticed, "the follower has noticed its rights", longest_pause=3)

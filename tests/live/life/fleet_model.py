@@ -43,6 +43,8 @@ class NodeModel:
     has_followed_objects: bool = False
     has_kube_proxy: bool = False
     is_flushed: bool = False
+    #: Whether kube-proxy or a killed follower has written objects that are not saved.
+    has_unsaved_objects: bool = False
     #: After the rollback of a handover: the objects that the rules may have in place of those before it.
     other_objects: Objects | None = None
     #: Whether its agent is that of the previous release.
@@ -55,6 +57,11 @@ class NodeModel:
     @property
     def shares_objects(self):
         return self.is_up and self.follower == "running" and not self.is_locked_out
+
+    @property
+    def keeps_objects(self):
+        """Whether its follower has written, so that no export counts, even if it is stopped or locked out."""
+        return self.is_up and self.has_followed_objects and self.stored.objects is not None
 
     @property
     def is_followed(self):
@@ -100,8 +107,9 @@ class FleetModel:
         """Let the followers and kube-proxies catch up with the cluster."""
         for node in self.nodes.values():
             if node.has_kube_proxy:
-                node.rules = node.rules._replace(objects=self.objects)
+                node.rules, node.has_unsaved_objects = node.rules._replace(objects=self.objects), bool(node.follower)
             elif node.is_followed:
+                node.has_unsaved_objects = False
                 node.stored, node.has_followed_objects = node.stored._replace(objects=self.objects), True
                 node.restore()
 
@@ -110,8 +118,9 @@ class FleetModel:
         desired = {}
         for host in self.rules(hosts):
             node = self.nodes[host]
-            # docs/follow.md, "Changes on a followed node": without a working follower, a run uses the export.
-            desired[host] = Rules.of(self.settings, host, self.objects if node.shares_objects else self.export)
+            # docs/follow.md, "Changes on a followed node": an export never replaces the follower's objects.
+            last = node.stored.objects if node.keeps_objects else self.export
+            desired[host] = Rules.of(self.settings, host, self.objects if node.shares_objects else last)
             if self.null:
                 desired[host] = desired[host].taking(node.stored, [self.null])
         return desired
@@ -133,7 +142,7 @@ class FleetModel:
             node.undo.modules.difference_update(changed)
         node.has_later_changes = not has_guard
         if "kube_nat_chains" in changed:
-            node.has_followed_objects = node.shares_objects
+            node.has_followed_objects = node.shares_objects or node.keeps_objects
         node.stored, node.is_old = rules, False
         node.restore()
 
@@ -153,8 +162,9 @@ class FleetModel:
     def pinned_state(self, host, may_move):
         """Return what a plan pins of a node besides its connections. ``may_move``: not the pod of its rules."""
         node = self.nodes[host]
-        pod = None if may_move or node.shares_objects else node.rules.objects and node.rules.objects.pod
-        return pod, node.stored._replace(objects=None), node.shares_objects, node.has_kube_proxy, self.null
+        is_followed = node.shares_objects or node.keeps_objects
+        pod = None if may_move or is_followed else node.rules.objects and node.rules.objects.pod
+        return pod, node.stored._replace(objects=None), is_followed, node.has_kube_proxy, self.null
 
     def undone_by_rollback(self):
         """Return the nodes that have the newest run. docs/runbook.md, "Select the run", has the cases without any."""

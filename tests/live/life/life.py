@@ -10,7 +10,7 @@ import shutil
 import tempfile
 import traceback
 from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
 from live.life.events import PRECONDITIONS, Events, is_possible
@@ -59,7 +59,8 @@ class Life:
             world.check_connections()
         world.is_rolling = pods == "during"
         owner = {"begin": self, "review": windows, "write": windows, "rollback": windows}.get(step.name, self._events)
-        getattr(owner, step.name)(**arguments)
+        with self._events.api_outage() if arguments.pop("outage", False) else nullcontext():
+            getattr(owner, step.name)(**arguments)
         world.is_rolling = False
         self.counts.update(step.kinds())
         if step.name == "write":

@@ -118,6 +118,8 @@ def _run(chance, model, windows, name):
         return {**arguments, "strict": chance.random() < 0.3}
     arguments["pod_goes"] = chance.random() < 0.4
     arguments.update(serial=chance.random() < 0.25, accept=chance.choice(["", "", "all", "no_gate"]))
+    if any(node.is_followed for node in model.nodes.values()) and chance.random() < 0.25:
+        arguments.update(outage=True, export="old")
     if is_reviewed:
         arguments.update(pin=chance.choice([False, True, "play"]),
                          accept=chance.choice(["", "names", "all", *["printed"] * 4]))

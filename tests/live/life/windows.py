@@ -109,7 +109,7 @@ class Windows:
         may_move = self._controller.variables["nodenet_current_endpoints"]
         # docs/plans.md, "Nodes that join, leave or are down": a verdict is only about the hosts that it has read.
         change = Change(old, new, _losses(old, new),
-                        {host for host in old if model.nodes[host].shares_objects},
+                        {host for host in old if model.nodes[host].shares_objects or model.nodes[host].keeps_objects},
                         (self._controller.folder / "cluster.json").read_text(),
                         {host: model.pinned_state(host, may_move) for host in old}, two_plays)
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
@@ -117,7 +117,10 @@ class Windows:
     def _may_fail(self, change):
         """Return whether a run has faulty input that its nodes need not notice."""
         has_old_follower = any(self._model.nodes[host].is_old for host in change.followed)
-        return bool(self._model.null) or (has_old_follower and not self._model.export.has_dns)
+        # docs/follow.md, "Changes on a followed node": rules that are newer than all known objects stop a run.
+        lacks_objects = any(node.has_unsaved_objects and not node.shares_objects
+                            for node in map(self._model.nodes.get, change.old))
+        return bool(self._model.null) or lacks_objects or (has_old_follower and not self._model.export.has_dns)
 
     def _must_fail(self, hosts):
         """Return whether a run must fail for another reason than a loss."""

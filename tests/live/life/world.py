@@ -118,7 +118,7 @@ class World:
                 for attempt, arrival in (self.network.working(attempts) if attempts else {}).items() if arrival.address}
 
     def watch_endpoints(self):
-        followed = [host for host, node in self.model.nodes.items() if node.is_followed]
+        followed = [host for host, node in self.model.nodes.items() if node.is_followed or node.keeps_objects]
         self._newest_pod = {attempt: pod for attempt, pod in self._newest_pod.items() if attempt.host in followed}
         for attempt, pod in self._pods_reached(followed).items():
             newest = self._newest_pod.get(attempt, 0)

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.programs import running_programs
 from ...reconcile.context import RunContext
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
@@ -66,7 +67,8 @@ class FollowedStep(NamedTuple):
 
     def carry_out(self, _notes: list[str]) -> list[str]:
         """Plan again, because an earlier step may have changed a shared chain, and write."""
-        _run(self.configuration, self.objects, is_check=False)
+        if self.planned.plans:
+            _run(self.configuration, self.objects, is_check=False)
         return self.names()
 
     def describe_remaining(self) -> str:
@@ -83,7 +85,9 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
             new = last_applied.read(state_dir, PENDING, module) or last_applied.read(state_dir, APPLIED, module)
             if old is None or not follows_cluster(old) or (new and _leaves_rules(old, new)):
                 continue
-            if (by_kind := _present_objects(state_dir, new or old)) is not None:
+            if new and _is_left_to_proxy(old, new):
+                steps.append(FollowedStep(old, (), RunResult()))
+            elif (by_kind := _present_objects(state_dir, new or old)) is not None:
                 if new and follows_cluster(new):
                     old = old.with_source_of(new)
                 objects = as_items(by_kind)
@@ -92,6 +96,11 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
             # The snapshot needs neither valid objects nor a configuration.
             continue
     return steps
+
+
+def _is_left_to_proxy(old: Configuration, new: Configuration) -> bool:
+    """Return whether a handover has only stored options, and kube-proxy still writes their rules."""
+    return MODULES[old.module].has_services and old.params == new.params and bool(running_programs(["kube-proxy"]))
 
 
 def _leaves_rules(old: Configuration, new: Configuration) -> bool:

@@ -11,14 +11,19 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
-from ...cluster.api_client import ApiClient
-from ...cluster.listing import Resource
-from ...cluster.watch import Watcher, WatchOptions
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.repetition import renew_limit
-from ...runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, running, write_runtime_file
+from ...runtime_files import (
+    FOLLOW_STARTS,
+    FOLLOW_STATUS,
+    FOLLOW_STOPPED,
+    read_runtime_file,
+    running,
+    write_runtime_file,
+)
 from ...state_dir import APPLIED, FOLLOW, StateDir
 from ..commit_confirm.confirm import finish_confirmation
 from ..commit_confirm.guard import configurations_in_force
@@ -40,17 +45,16 @@ from .resources import (
     KINDS,
     SERVICE_RESOURCES,
     Objects,
-    applied_objects,
     follows_cluster,
-    needed_resources,
     own_node_name,
 )
-from .schedule import Schedule
+from .schedule import RETRY_SECONDS, Schedule
 from .sharing import FollowerAnswer, FollowerState, listen, serve
 from .statistics import Statistics
 from .store import Store, Trigger, by_namespace
 from .systemd import notify
 from .updater import KUBE_PROXY, ModuleUpdater
+from .watches import Watches
 
 Log = Callable[[str], None]
 
@@ -68,6 +72,7 @@ def follow(state_dir: StateDir, log: Log) -> None:
     """Follow the cluster until a signal stops the program. Raises ``NetfilterError`` if it cannot start."""
     options = read_options(state_dir)
     with running(FOLLOW):
+        write_runtime_file(FOLLOW_STARTS, {"count": read_runtime_file(FOLLOW_STARTS).get("count", 0) + 1})
         _Follower(state_dir, options, log).run()
 
 
@@ -78,13 +83,12 @@ class _Follower:
         self._followed = FollowedObjects(state_dir, log)
         self._in_force = ObjectsInForce(self._store)
         self._program = os.path.realpath(sys.argv[0])
-        #: The thread that answers other runs can also start watches.
-        self._starting_watches = threading.Lock()
+        self._watches = Watches(self._store, self._followed, options.access, log)
         self._schedule = Schedule(options.min_sync_period, options.sync_period, time.monotonic())
         self._updaters: dict[str, ModuleUpdater] = {}
         self._statistics = Statistics(self._store, 2 * options.sync_period, self._count_rules)
         servers = HttpServers(log)
-        self._handover = PortHandover(servers, log)
+        self._handover = PortHandover(servers, log, self._store.request_update)
         self._handover.check()
         self._health_checks = HealthChecks(servers, lambda: self._statistics.healthy)
         self._serve(servers, options.healthz_bind_address, self._statistics.health)
@@ -97,8 +101,9 @@ class _Follower:
         self._trigger_times: list[Trigger] = []
         #: When this program has locked the state directory.
         self._lock_time = 0
-        #: The kinds that start with the objects of the previous process.
-        self._resumed: set[str] = set()
+        #: When a module of Calico may run again after its failure. The Services do not wait for it.
+        self._retry_at: dict[str, float] = {}
+        self._has_proxy = False
         self._timeouts_error = ""
 
     def run(self) -> None:
@@ -119,8 +124,7 @@ class _Follower:
         notify("READY=1")
         while not self._stopped.is_set():
             self._wait()
-            if self._handover.is_running:
-                self._in_force.leave_to_proxy(KUBE_PROXY)
+            self._notice_proxy()
             now = time.monotonic()
             check = self._schedule.seconds_until_check(now) <= 0 or (
                 self._has_other_run() and self._schedule.seconds_until_update(now) <= 0)
@@ -138,8 +142,21 @@ class _Follower:
                 break
         self._followed.save()
         write_runtime_file(FOLLOW_STOPPED, {"time": time.time()})
-        write_runtime_file(FOLLOW_STATUS, {})
+        for name in (FOLLOW_STATUS, FOLLOW_STARTS):
+            write_runtime_file(name, {})
         self._log("stopped. The rules stay as they are")
+
+    def _notice_proxy(self) -> None:
+        had_proxy, self._has_proxy = self._has_proxy, self._handover.is_running
+        if self._has_proxy:
+            self._in_force.leave_to_proxy(KUBE_PROXY)
+        if had_proxy != self._has_proxy:
+            with suppress(NetfilterError):
+                self._followed.leave_to_proxy(configurations_in_force(self._state_dir))
+        if had_proxy and not self._has_proxy:
+            # Take over at once, and read what it has left.
+            self._updaters.pop(KUBE_PROXY, None)
+            self._schedule.end_pause()
 
     def _save_objects(self) -> None:
         if self._store.problems():
@@ -160,7 +177,7 @@ class _Follower:
     def _answer(self, module: str, with_objects: bool) -> FollowerAnswer:
         if module == KUBE_PROXY:
             # The first run of a handover needs the objects before the node has a configuration.
-            self._start_watches(SERVICE_RESOURCES, [])
+            self._watches.add(SERVICE_RESOURCES, [])
         elif not self._kinds.get(module):
             return FollowerAnswer(FollowerState.UNFOLLOWED)
         if self._is_replaced() and not with_objects:
@@ -220,7 +237,8 @@ class _Follower:
 
     def _is_pending(self) -> bool:
         """Return whether there are changes to apply, and at least one module has all objects that it needs."""
-        return bool(self._store.queued or self._errors) and any(map(self._store.is_complete, self._kinds.values()))
+        must_retry = any(self._retry_at.get(module, 0) <= time.monotonic() for module in self._errors)
+        return bool(self._store.queued or must_retry) and any(map(self._store.is_complete, self._kinds.values()))
 
     def _wait(self) -> None:
         """Wait until an update or a check is due. Without pending changes, the first change ends this."""
@@ -231,8 +249,8 @@ class _Follower:
             if pending:
                 seconds = min(seconds, self._schedule.seconds_until_update(now))
             if seconds > 0:
-                self._store.changed.wait_for(lambda: self._stopped.is_set() or not pending and self._is_pending(),
-                                             seconds)
+                self._store.changed.wait_for(lambda: self._stopped.is_set() or not pending and self._is_pending()
+                                             or self._has_proxy != self._handover.is_running, seconds)
 
     def _wait_for_group(self) -> None:
         """Wait until no more changes arrive, at most ``min_sync_period``: many objects often change at once."""
@@ -242,25 +260,10 @@ class _Follower:
             self._stopped.wait(pause)
             pause = _GROUP_PAUSE
 
-    def _start_watches(self, resources: Sequence[Resource], configurations: Sequence[Configuration]) -> None:
-        """Start to watch these resources, unless they are watched already."""
-        with self._starting_watches:
-            missing = [resource for resource in resources if resource.kind not in self._store.collections]
-            followed = self._followed.read(configurations) if missing else {}
-            needs_applied = any(resource.kind not in followed for resource in missing)
-            applied = applied_objects(configurations, self._log) if needs_applied else []
-            self._resumed.update(resource.kind for resource in missing if resource.kind in followed)
-            for resource in missing:
-                collection = self._store.add(resource.kind, followed.get(
-                    resource.kind, [item for item in applied if item["kind"] == resource.kind]))
-                watcher = Watcher(ApiClient(self._options.access), resource, collection, WatchOptions(warn=self._log))
-                threading.Thread(target=watcher.run, args=(self._stopped.wait,), daemon=True,
-                                 name=resource.kind).start()
-
     def _watch(self, configurations: Sequence[Configuration]) -> None:
         """Watch all resources that the configurations need."""
         self._store.node_name = own_node_name(configurations)
-        self._start_watches(needed_resources(configurations), configurations)
+        self._watches.fit(configurations)
         self._kinds = {one.module: KINDS.get(one.module, ()) if follows_cluster(one) else () for one in configurations}
         for one in configurations:
             if one.module == KUBE_PROXY and one.params:
@@ -294,22 +297,36 @@ class _Follower:
                 if check:
                     self._repair(waiting, objects, unknown, configurations)
                 # Objects that a run has replaced stay in the file, because its rollback returns to them.
-                if "Service" not in unknown and not self._errors.keys() & {one.module for one in complete}:
-                    self._followed.note(configurations, {kind: objects[kind] for kind in objects.keys() - unknown})
+                if "Service" not in unknown and not is_loading:
+                    self._note_objects(configurations, {kind: objects[kind] for kind in objects.keys() - unknown})
             self._report("", "")
         except NetfilterError as error:
             self._report("", str(error))
         now = time.monotonic()
         if check:
             self._schedule.checked(now)
-        self._schedule.updated(started, now, not self._errors, compare)
+        self._end_update(started, now, compare, is_loading)
+
+    def _note_objects(self, configurations: Sequence[Configuration], objects: Objects) -> None:
+        if KUBE_PROXY not in self._errors:
+            failed = {kind for module in self._errors for kind in KINDS.get(module, ())} - {*KINDS[KUBE_PROXY]}
+            self._followed.note(configurations, objects, failed)
+
+    def _end_update(self, started: float, now: float, has_compared: bool, is_loading: bool) -> None:
+        """Only the rules of Services decide about the health, if the node has any."""
+        has_failed = bool(self._errors.keys() & {"", KUBE_PROXY} if self._kinds.get(KUBE_PROXY) else self._errors)
+        for module in self._errors.keys() - {"", KUBE_PROXY}:
+            if self._retry_at.get(module, 0) <= now:
+                self._retry_at[module] = now + RETRY_SECONDS
+        self._schedule.updated(started, now, not has_failed, has_compared)
         if self._errors:
             self._statistics.failed()
-        elif is_loading:
+        if is_loading:
             self._statistics.queued(time.time())
-        else:
+        elif not has_failed:
             self._statistics.updated(now - started, self._trigger_times)
             self._trigger_times = []
+            write_runtime_file(FOLLOW_STARTS, {})
         write_runtime_file(FOLLOW_STATUS, {"updated": time.time(), "errors": self._errors,
                                            "held_back": self._store.held_back(),
                                            "waiting_for": self._store.missing(), "outdated": self._store.problems()})
@@ -317,7 +334,7 @@ class _Follower:
     def _waiting_modules(self, configurations: Sequence[Configuration]) -> tuple[list[Configuration], set[str]]:
         """Return the modules whose rules may be newer than our objects, and the kinds whose objects are unknown."""
         missing = set(self._store.missing())
-        waiting, unknown = [], missing - self._resumed
+        waiting, unknown = [], missing - self._watches.resumed
         for configuration in configurations:
             kinds = self._kinds[configuration.module]
             are_replaced = self._in_force.are_replaced(configuration, kinds)
@@ -326,10 +343,14 @@ class _Follower:
             if are_replaced or missing.intersection(kinds):
                 waiting.append(configuration)
                 self._in_force.note(configuration.module, None)
+                # Nothing watches these rules, so the first update with live objects must read them.
+                self._updaters.pop(configuration.module, None)
         return waiting, unknown
 
     def _update_modules(self, configurations: Sequence[Configuration], objects: Objects, compare: bool) -> None:
         for configuration in configurations:
+            if self._retry_at.get(configuration.module, 0) > time.monotonic():
+                continue
             self._report(configuration.module, self._update_module(configuration, objects, compare))
             if self._stopped.is_set() and configuration.module in self._errors:
                 break
@@ -339,6 +360,7 @@ class _Follower:
         for module in (self._updaters.keys() | self._errors.keys()) - self._kinds.keys() - {""}:
             self._updaters.pop(module, None)
             self._errors.pop(module, None)
+            self._retry_at.pop(module, None)
             self._in_force.note(module, None)
 
     def _repair(self, waiting: Sequence[Configuration], objects: Objects, unknown: set[str],
@@ -354,7 +376,6 @@ class _Follower:
                 saved = objects_for(one, self._followed.read(configurations))
                 known = by_namespace(saved) if saved else None
             self._report(one.module, self._update_module(one, known, True) if one.module in flushed else "")
-            # Nothing watches these rules, so the first update with live objects must read them.
             self._updaters.pop(one.module, None)
 
     def _update_module(self, configuration: Configuration, objects: Objects | None, compare: bool) -> str:
@@ -399,6 +420,7 @@ class _Follower:
         if error:
             self._errors[module] = error
         else:
+            self._retry_at.pop(module, None)
             self._errors.pop(module, None)
 
     def _count_rules(self) -> dict[tuple[str, str], int]:

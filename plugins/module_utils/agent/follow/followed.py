@@ -6,14 +6,16 @@
 from __future__ import annotations
 
 import math
+import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
+from ...runtime_files import FOLLOW_UNSAVED, write_runtime_file
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import NewerFormatError, StateError
 from ..last_applied import Configuration
-from .resources import OPTIONAL_KINDS, Objects, needed_resources
+from .resources import KINDS, OPTIONAL_KINDS, Objects, needed_resources
 
 _FILE = (FOLLOW, "followed.json")
 #: If only endpoints change, the file is written at most once in so many seconds. It can have many megabytes.
@@ -31,22 +33,39 @@ class FollowedObjects:
         self._has_failed = False
 
     def read(self, configurations: Sequence[Configuration]) -> dict[str, list[dict[str, Any]]]:
-        """Return the objects by kind; none if a run has written others since. Raises ``NewerFormatError``."""
+        """Return the objects by kind, without those that a run has replaced. Raises ``NewerFormatError``."""
         try:
             found = self._state_dir.read_json(*_FILE)
-            if found is None or found["cluster_files"] != _cluster_files(configurations):
+            if found is None:
                 return {}
+            kinds = {kind for applied in configurations if applied.source in found["cluster_files"]
+                     for kind in KINDS.get(applied.module, ())}
             return {kind: [item for item in items if isinstance(item["metadata"]["name"], str)]
-                    for kind, items in found["items"].items()}
+                    for kind, items in found["items"].items() if kind in kinds}
         except NewerFormatError:
             raise
         except (StateError, KeyError, TypeError, AttributeError):
             self._log(f"warning: {self._state_dir.file(*_FILE)} cannot be read, and will be replaced")
             return {}
 
-    def note(self, configurations: Sequence[Configuration], objects: Objects) -> None:
-        """Take the objects of a successful update."""
-        self._current = _cluster_files(configurations), objects
+    def changed_at(self) -> float:
+        """Return when the file was written, in seconds since 1970; 0 if it does not exist."""
+        return os.path.getmtime(self._state_dir.file(*_FILE)) if self._state_dir.exists(*_FILE) else 0
+
+    def note(self, configurations: Sequence[Configuration], objects: Objects, failed: Collection[str] = ()) -> None:
+        """Take the objects of an update. ``failed``: the kinds whose earlier objects the rules still have."""
+        earlier = self._current[1]
+        current = _cluster_files(configurations), {**{kind: objects[kind] for kind in objects if kind not in failed},
+                                                   **{kind: earlier[kind] for kind in earlier if kind in failed}}
+        if current != self._current:
+            self._current = current
+            write_runtime_file(FOLLOW_UNSAVED, {"time": time.time(), "sources": current[0]})
+
+    def leave_to_proxy(self, configurations: Sequence[Configuration]) -> None:
+        """Note that kube-proxy has written newer objects than ours."""
+        self.save()
+        self._current = self._saved = ([], {})
+        write_runtime_file(FOLLOW_UNSAVED, {"time": time.time(), "sources": _cluster_files(configurations)})
 
     def save_if_due(self) -> None:
         """Write the file, unless it is recent and only its endpoints are outdated."""
@@ -58,7 +77,10 @@ class FollowedObjects:
         """Write the file if it is outdated."""
         files, objects = self._current
         # The role may have removed the folder.
-        if self._current == self._saved or not objects or not self._state_dir.exists(FOLLOW):
+        if not objects or not self._state_dir.exists(FOLLOW):
+            return
+        if self._current == self._saved:
+            write_runtime_file(FOLLOW_UNSAVED, {})
             return
         items = {kind: [item for part in namespaces.values() for item in part] for kind, namespaces in objects.items()}
         try:
@@ -70,6 +92,7 @@ class FollowedObjects:
             self._has_failed = True
         else:
             self._saved, self._saved_at, self._has_failed = self._current, time.monotonic(), False
+            write_runtime_file(FOLLOW_UNSAVED, {})
 
 
 def objects_for(configuration: Configuration, followed: dict[str, list[Any]]) -> dict[str, list[Any]] | None:

@@ -24,8 +24,8 @@ _PROGRAMS = ("kube-proxy",)
 #: Seconds between two checks of the new processes and threads. A program in Go starts threads at once, so kube-proxy is
 #: also found if its process was created long before, by a container runtime.
 _NEW_PERIOD = 0.05
-#: Seconds between two checks of all processes: while kube-proxy runs, and otherwise.
-_RUNNING_PERIOD, _ABSENT_PERIOD = 1.0, 5.0
+#: Seconds between two checks of all processes while kube-proxy does not run.
+_ABSENT_PERIOD = 5.0
 #: With more new ids, it is faster to check all processes.
 _MOST_NEW = 1000
 
@@ -33,8 +33,9 @@ _MOST_NEW = 1000
 class PortHandover:
     """Keeps the ports that kube-proxy needs closed while it runs."""
 
-    def __init__(self, servers: HttpServers, log: Callable[[str], None]) -> None:
-        self._servers, self._log = servers, log
+    def __init__(self, servers: HttpServers, log: Callable[[str], None], on_change: Callable[[], None]) -> None:
+        self._servers, self._log, self._on_change = servers, log, on_change
+        self._proxy_pids: list[int] = []
         #: Whether kube-proxy runs.
         self.is_running = False
         self._newest_pid = 0
@@ -42,11 +43,13 @@ class PortHandover:
 
     def run(self, wait: Callable[[float], bool]) -> None:
         """Check the processes until ``wait`` returns True."""
-        while not wait(_RUNNING_PERIOD if self.is_running else _NEW_PERIOD):
+        while not wait(_NEW_PERIOD):
             self.check()
 
     def check(self) -> None:
         """Close or open the ports if kube-proxy has started or ended."""
+        if self.is_running and running_programs(_PROGRAMS, self._proxy_pids):
+            return
         previous, self._newest_pid = self._newest_pid, newest_pid()
         now = time.monotonic()
         if (not self.is_running and now < self._checked_all + _ABSENT_PERIOD
@@ -55,8 +58,10 @@ class PortHandover:
             return
         self._checked_all = now
         proxies = running_programs(_PROGRAMS)
+        self._proxy_pids = [int(proxy.pid) for proxy in proxies]
         if bool(proxies) != self.is_running:
             self.is_running = bool(proxies)
             self._servers.leave_to_proxy(self.is_running)
             self._log(f"warning: {describe(proxies)}. It gets the ports for health checks and metrics" if proxies
                       else "kube-proxy has ended. The ports for health checks and metrics are served again")
+            self._on_change()

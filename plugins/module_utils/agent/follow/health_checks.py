@@ -15,15 +15,16 @@ from ...cluster.input import node_name_of
 from ...kube_proxy.arguments import ProxyParams
 from ...kube_proxy.module import KUBE_NAT_CHAINS, cluster_for, health_check_addresses
 from ...kube_proxy.objects.cluster import Cluster, health_checks
+from ...netfilter.rules.addresses import family_of
 from ...reconcile.context import RunContext
 from ...runtime_files import read_runtime_file, write_runtime_file
 from ..last_applied import Configuration
 from .http_messages import Response
 from .http_servers import HttpServers
 
-#: Namespace and name.
-Service = tuple[str, str]
-_RECORD = "follow-health-checks"
+#: Namespace, name and address family.
+Service = tuple[str, str, str]
+_RECORD = "follow-health-answers"
 
 
 class Answers(NamedTuple):
@@ -48,7 +49,7 @@ def answers_without_update(configuration: Configuration, objects: Sequence[Any] 
     """
     record = read_runtime_file(_RECORD)
     if record.get("configuration") == identity_of(configuration):
-        return Answers({(namespace, name): (port, count) for namespace, name, port, count in record["services"]},
+        return Answers({tuple(service): (port, count) for *service, port, count in record["services"]},
                        record["addresses"])
     params = cast(ProxyParams, configuration.options_for_rerun(ProxyParams))
     return answers_for(params, cluster_for(params, objects, []), RunContext(params, KUBE_NAT_CHAINS.tables))
@@ -81,12 +82,13 @@ class HealthChecks:
             "configuration": identity, "addresses": addresses,
             "services": [[*service, *answer] for service, answer in services.items()]} if identity else {})
         self._endpoints = {service: count for service, (_port, count) in services.items()}
-        wanted = {(service, port, address) for service, (port, _count) in services.items() for address in addresses}
+        wanted = {(service, port, address) for service, (port, _count) in services.items() for address in addresses
+                  if family_of(address) == service[2]}
         for _service, port, address in self._open - wanted:
             self._servers.close(address, port)
         for service, port, address in sorted(wanted - self._open):
             self._servers.open(address, port, partial(self._respond, service),
-                               f"Service {'/'.join(service)}: the health check on port {port}")
+                               f"Service {'/'.join(service[:2])}: the health check on port {port}")
         self._open = wanted
 
     def _respond(self, service: Service, _path: str) -> Response:

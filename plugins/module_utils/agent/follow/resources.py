@@ -10,7 +10,6 @@ from typing import Any
 
 from ...cluster.input import ClusterFile, node_name_of, read_input
 from ...cluster.listing import RESOURCES, Resource
-from ...kube_proxy.options import NFTABLES
 from ..last_applied import Configuration, Params
 
 #: The objects of each kind by namespace.
@@ -50,7 +49,7 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
         if one.module == "kube_nat_chains":
             resources.update((resource.kind, resource) for resource in SERVICE_RESOURCES)
             resources.setdefault("Node", RESOURCES["Node"]._replace(field_selector=f"metadata.name={name}"))
-            if one.params.get("mode") == NFTABLES:
+            if one.params.get("mode") == "nftables":
                 resources["ServiceCIDR"] = RESOURCES["ServiceCIDR"]
         elif one.module == "floating_ip":
             kind = "WorkloadEndpoint" if _has_workload_endpoints(one.params) else "Pod"

@@ -8,7 +8,7 @@ from __future__ import annotations
 #: How many updates can follow each other without a pause.
 _BURST = 2
 #: Seconds after a failed update until the next attempt.
-_RETRY_SECONDS = 5.0
+RETRY_SECONDS = 5.0
 #: A complete comparison with the kernel may take this part of the time. So on a large node, it is less frequent.
 _MAX_LOAD = 0.005
 _MOST_PERIODS = 20
@@ -41,6 +41,10 @@ class Schedule:
         """Return whether a complete comparison is allowed although no rule is missing."""
         return now >= self._next_comparison
 
+    def end_pause(self) -> None:
+        """Allow the next update at once."""
+        self._allowed, self._retry = _BURST, 0
+
     def checked(self, now: float) -> None:
         """Note that the kernel's rules were checked."""
         self._next_check = now + self._sync_period
@@ -48,7 +52,7 @@ class Schedule:
     def updated(self, started: float, now: float, successful: bool, compared: bool) -> None:
         """Note an update."""
         self._allowed -= 1
-        self._retry = now if successful else now + _RETRY_SECONDS
+        self._retry = now if successful else now + RETRY_SECONDS
         if compared and successful:
             self._next_comparison = now + min(max(self._sync_period, (now - started) / _MAX_LOAD),
                                               _MOST_PERIODS * self._sync_period)

@@ -62,6 +62,10 @@ class Store:
         self.collections = {**self.collections, kind: Collection(self, kind, known)}
         return self.collections[kind]
 
+    def remove(self, kind: str) -> None:
+        """Remove a collection that is no longer watched."""
+        self.collections = {other: collection for other, collection in self.collections.items() if other != kind}
+
     @property
     def queued(self) -> float | None:
         """When the oldest change arrived that is not applied yet."""
@@ -99,6 +103,12 @@ class Store:
         """Return all objects."""
         with self.changed:
             return {kind: collection.by_namespace() for kind, collection in self.collections.items()}
+
+    def request_update(self) -> None:
+        """Cause an update although no object has changed."""
+        with self.changed:
+            self._queued = self._queued or time.time()
+            self.changed.notify_all()
 
     def note_change(self, kind: str, trigger: Trigger | None = None) -> None:
         """Note that an object has changed. The caller holds the lock ``changed``."""
@@ -202,6 +212,9 @@ class Collection:
                       else "The rules stay as they are")
             self._store.log(f"{self._kind}: {message}. {effect}" if message else f"{self._kind}: up to date again")
         self.problem = (self.problem[0] if self.problem else time.time(), message) if message else None
+        if known and not message:
+            # A run or kube-proxy may have written other objects meanwhile.
+            self._store.request_update()
 
     def _log_missing_node(self) -> None:
         self._store.log(f"warning: Node {self._store.node_name} was deleted. Its last state stays in use")

@@ -121,15 +121,14 @@ def terminating_endpoints(cluster: Cluster, family: str) -> dict[str, frozenset[
     return {name: endpoints for name, endpoints in found.items() if endpoints}
 
 
-def health_checks(cluster: Cluster, node_name: str) -> dict[tuple[str, str], tuple[int, int]]:
-    """Return health check node port and number of ready endpoints on this node, by namespace and name of the Service.
-    """
-    endpoints: dict[tuple[str, str], set[str]] = {}
-    ports: dict[tuple[str, str], int] = {}
+def health_checks(cluster: Cluster, node_name: str) -> dict[tuple[str, str, str], tuple[int, int]]:
+    """Return health check node port and number of ready endpoints on this node, by namespace, Service and family."""
+    endpoints: dict[tuple[str, str, str], set[str]] = {}
+    ports: dict[tuple[str, str, str], int] = {}
     for family in FAMILIES:
         for port in cluster.ports[family]:
             if port.health_check_node_port:
-                service = port.key.namespace, port.key.service
+                service = port.key.namespace, port.key.service, family
                 ports[service] = port.health_check_node_port
                 endpoints.setdefault(service, set()).update(
                     one.ip for one in cluster.endpoints[family].get(port.key, ())

@@ -44,7 +44,7 @@ from .stored import NODES_FILE, OBJECT_FILES, REMARKS, PreviewFacts, read_facts
 from .variables import saves_path
 
 #: What would make a run write or store something, or treat the node as if kube-proxy and Felix were stopped.
-_OF_RUNS = ("state", "takeover", "remember", "guard", "expect_plan", "remote_src", "blanks")
+_OF_RUNS = ("state", "takeover", "remember", "guard", "expect_plan", "remote_src", "blanks", "cluster_read_at")
 _PROXY_KINDS = {*SERVICE_KINDS, "Node", "ServiceCIDR", "ConfigMap"}
 _ASSUMED = ("the node was not read. Its options are those of the variables and the objects, and rules of other "
             "programs are unknown")

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -31,7 +32,7 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     options = snapshot_options(arguments, variables)
     options.variables.update(names or {})
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
-    inner.preview = preview
+    inner.preview, start = preview, time.time()
     try:
         snapshot = dict(inner.run(task_vars=variables.raw))
     except AnsibleActionFail as error:
@@ -39,7 +40,7 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     blanks = list(blanks_in_cluster(options.variables["objects"], arguments.get("objects") or ()))
     if blanks and "sha256" in snapshot:
         snapshot["blanks"] = [blank._asdict() for blank in blanks]
-    return snapshot
+    return {**snapshot, "read_at": start} if arguments.get("api") is not None else snapshot
 
 
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],

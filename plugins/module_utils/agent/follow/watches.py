@@ -1,0 +1,67 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Starts and ends the watches of the follower, so that they fit the options of the modules."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from ...cluster.api_client import ApiAccess, ApiClient
+from ...cluster.listing import Resource
+from ...cluster.watch import Watcher, WatchOptions
+from ..last_applied import Configuration
+from .followed import FollowedObjects
+from .resources import SERVICE_RESOURCES, applied_objects, needed_resources
+from .store import Store
+
+
+class Watches:
+    """One thread for each kind. The thread that answers other runs can also start some."""
+
+    def __init__(self, store: Store, followed: FollowedObjects, access: ApiAccess, log: Callable[[str], None]) -> None:
+        self._store, self._followed, self._access, self._log = store, followed, access, log
+        self._lock = threading.RLock()
+        #: What is watched of each kind, and what ends that watch.
+        self._running: dict[str, tuple[Resource, threading.Event]] = {}
+        #: The kinds that start with the objects of an earlier process or watch.
+        self.resumed: set[str] = set()
+
+    def fit(self, configurations: Sequence[Configuration]) -> None:
+        """Watch exactly what the configurations need. The Services stay, because a handover can need them."""
+        needed = {resource.kind: resource for resource in needed_resources(configurations)}
+        with self._lock:
+            for kind, (resource, ended) in list(self._running.items()):
+                if resource == needed.get(kind) or resource in SERVICE_RESOURCES:
+                    continue
+                ended.set()
+                if kind in needed:
+                    with self._store.changed:
+                        self._start(needed[kind], self._store.collections[kind].items())
+                    self.resumed.add(kind)
+                else:
+                    del self._running[kind]
+                    self._store.remove(kind)
+                    self.resumed.discard(kind)
+            self.add(list(needed.values()), configurations)
+
+    def add(self, resources: Sequence[Resource], configurations: Sequence[Configuration]) -> None:
+        """Start to watch these resources, unless their kinds are watched already."""
+        with self._lock:
+            missing = [resource for resource in resources if resource.kind not in self._running]
+            followed = self._followed.read(configurations) if missing else {}
+            needs_applied = any(resource.kind not in followed for resource in missing)
+            applied = applied_objects(configurations, self._log) if needs_applied else []
+            self.resumed.update(resource.kind for resource in missing if resource.kind in followed)
+            for resource in missing:
+                kind = resource.kind
+                self._start(resource, followed.get(kind, [item for item in applied if item["kind"] == kind]))
+
+    def _start(self, resource: Resource, known: Sequence[dict[str, Any]]) -> None:
+        ended = threading.Event()
+        self._running[resource.kind] = resource, ended
+        watcher = Watcher(ApiClient(self._access), resource, self._store.add(resource.kind, known),
+                          WatchOptions(checks_version=True, warn=self._log))
+        threading.Thread(target=watcher.run, args=(ended.wait,), daemon=True, name=resource.kind).start()
