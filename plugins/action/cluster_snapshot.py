@@ -22,7 +22,7 @@ from ..module_utils.cluster.kept_fields import KEPT_FIELDS
 from ..module_utils.cluster.kinds import PROXY_KINDS, describe_missing, kinds_read, missing_kinds, with_markers
 from ..module_utils.cluster.listing import Listing
 from ..module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
-from ..module_utils.cluster.reduce import has_calico
+from ..module_utils.cluster.reduce import has_calico, with_proxy_config
 from ..module_utils.felix.detect.sources import enables_floating_ips
 from ..module_utils.messages import short_repr
 from ..modules.cluster_snapshot import DOCUMENTATION
@@ -147,7 +147,7 @@ class ActionModule(ActionBase):
                                      **(self.preview.api_arguments() if self.preview else {}))
         elif options.get("objects") is not None:
             warnings += mistyped_kinds("objects", options["objects"])
-            source, items = "objects", in_one_group(options["objects"], warnings)
+            source, items = "objects", in_one_group(with_proxy_config(options["objects"]), warnings)
         else:
             paths = find_on_controller(self, "file", options["file"])
             source, items = ", ".join(paths), load_cluster(paths)

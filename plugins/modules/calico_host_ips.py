@@ -72,7 +72,7 @@ options:
     description:
       - The bits of the packet mark that Felix may use, for O(forward_check).
       - Detected by default, from C(iptablesMarkMask), and with O(dataplane=nftables) from C(nftablesMarkMask). Felix
-        3.32 reads the latter only if C(nftablesMode) is C(Enabled), and so does the module.
+        before 3.32.4 reads the latter only if C(nftablesMode) is C(Enabled), and so does the module.
     type: str
   wireguard:
     description:

@@ -144,11 +144,11 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
         command = re.findall(r"Start or restart: (/.* follow)", output)[0].split()
         pids = {name: node.start("follow", *command) for name, node in lab.nodes.items()}
 
+        _run(lab, apply)
         _run(lab, stop_proxy)
         for name, proxy in lab.proxies.items():
             proxy.stop()
             lab.exec(name, "sysctl", *(f"{one}=600" for one in _TIMEOUTS))
-        _run(lab, apply)
         _move_web1(lab, 2)
         for name, (behaviour, labels) in expected.items():
             one = lab.network[name]

@@ -117,12 +117,11 @@ def test_hints_annotations_can_have_any_value(value: object) -> None:
         assert render([service(annotations=hints), endpoint_slice("10.0.0.1")], version).names("nat", "KUBE-SVC-")
 
 
-def test_a_deeply_nested_annotation_is_refused() -> None:
+def test_a_deeply_nested_annotation_is_a_warning() -> None:
     pod = {"kind": "Pod", "metadata": {"name": "a",
                                        "annotations": {"cni.projectcalico.org/floatingIPs": "[" * 1_000_000}},
            "spec": {"nodeName": "node-1"}}
-    with pytest.raises(ObjectError, match="is not a JSON list of strings"):
-        floating_ip_objects.read_endpoints([pod], "node-1")
+    assert "is not a JSON list of strings" in floating_ip_objects.read_endpoints([pod], "node-1")[1][0]
 
 
 def test_deeply_nested_lists_are_refused() -> None:

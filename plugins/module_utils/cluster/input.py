@@ -26,6 +26,7 @@ from .calico_locks import in_one_group
 from .fields import flatten_lists
 from .file import ClusterFileError, parse_items, read_file
 from .mistakes import find_mistakes, mistyped_kinds
+from .reduce import with_proxy_config
 
 #: The number of copies to keep besides those that are in use.
 _KEPT_COPIES = 2
@@ -93,6 +94,8 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
         if source.state_dir is not None:
             _keep_copy(StateDir(source.state_dir), source.path, source.sha256, data, warnings)
     items = parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
+    if source.sha256 is None:
+        items = with_proxy_config(items)
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
         warnings += _mistakes_in("cluster", items)

@@ -22,6 +22,7 @@ from .fields import format_name
 from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS, SERVICE_LABEL
 from .lenient import mapping_in, mappings_among
 from .misspellings import misspelled_keys
+from .unused_input import unused_input
 
 _MAX_WARNINGS = 20
 _KINDS_BY_LOWER = {kind.lower(): kind for kind in KEPT_FIELDS}
@@ -42,7 +43,7 @@ def find_mistakes(items: Iterable[Any]) -> list[str]:
     for item in items:
         if isinstance(item, dict) and isinstance(item.get("kind"), str):
             by_kind[item["kind"]].append(item)
-    warnings = list(islice(_mistakes(by_kind), _MAX_WARNINGS + 1))
+    warnings = list(islice(chain(unused_input(by_kind), _mistakes(by_kind)), _MAX_WARNINGS + 1))
     return warnings if len(warnings) <= _MAX_WARNINGS else [*warnings[:-1], "the objects have more such mistakes"]
 
 

@@ -7,14 +7,17 @@ from __future__ import annotations
 
 import gzip
 import json
+import re
 from collections.abc import Iterable
 from typing import Any
 
 from ..messages import short_repr
 from ..stored.formats import CLUSTER_SNAPSHOT
-from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS
+from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS, PROXY_CONFIG_KEY
 from .lenient import mapping_in
 
+PROXY_CONFIG_KIND = "KubeProxyConfiguration"
+_names_kind = re.compile(rf"""kind["']?\s*:\s*["']?{PROXY_CONFIG_KIND}""").search
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6
 #: The tenth byte of a gzip file names the operating system. Python's choice depends on its version and platform, but
@@ -42,6 +45,8 @@ def reduce_item(item: dict[str, Any]) -> dict[str, Any] | None:
     fields = KEPT_FIELDS.get(item["kind"])
     if fields is None or _is_ignored_pod(item) or (item["kind"] == "ConfigMap" and not is_proxy_config(item)):
         return None
+    if item["kind"] == "ConfigMap" and (text := proxy_config_text(item)) is not None:
+        item = {**item, "data": {PROXY_CONFIG_KEY: text}}
     return {key: keep_fields(item[key], part) for key, part in fields.items() if key in item}
 
 
@@ -63,6 +68,27 @@ def is_proxy_config(item: Any) -> bool:
         return False
     meta = mapping_in(item, "metadata")
     return (meta.get("namespace"), meta.get("name")) == ("kube-system", "kube-proxy")
+
+
+def proxy_config_text(config_map: Any) -> Any:
+    """Return kube-proxy's configuration in a ConfigMap, under the usual key or any other; None if it has none."""
+    data = mapping_in(config_map, "data")
+    return data.get(PROXY_CONFIG_KEY) or next(map(data.get, proxy_config_keys(config_map)), data.get(PROXY_CONFIG_KEY))
+
+
+def proxy_config_keys(config_map: Any) -> list[str]:
+    """Return the keys whose texts name the kind of kube-proxy's configuration."""
+    return [key for key, text in mapping_in(config_map, "data").items() if isinstance(text, str) and _names_kind(text)]
+
+
+def with_proxy_config(items: list[Any]) -> list[Any]:
+    """Return the items with the first KubeProxyConfiguration as a ConfigMap, unless that has a configuration."""
+    own = next((item for item in items if isinstance(item, dict) and item.get("kind") == PROXY_CONFIG_KIND), None)
+    if own is None or any(map(proxy_config_text, filter(is_proxy_config, items))):
+        return items
+    return [*(item for item in items if item != own and not is_proxy_config(item)),
+            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
+             "data": {PROXY_CONFIG_KEY: json.dumps(own, default=str)}}]
 
 
 def has_calico(items: Iterable[Any]) -> bool:

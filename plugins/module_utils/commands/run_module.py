@@ -28,6 +28,7 @@ from ..reconcile.reconcile import own_traffic, with_traffic
 from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
+from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import TrafficEffects
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of
@@ -100,6 +101,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         result = session(definition, options, context)
         if future_node and result.plans:
             context.warnings += future_node.package_warnings(result.plans[0].name)
+        if result.summary and not options.saves:
+            context.warnings += saved_rule_warnings(definition.name)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
 

@@ -25,6 +25,7 @@ _NEWEST_PATCH = 999
 #: The first (minor, patch) with a change, for each minor version that received it in a patch. Later minors have it too.
 _POSTROUTING_JUMP_LAST = ((28, 2), (29, 0))
 _MASQUERADE_COLON = ((30, 7), (31, 4), (32, 0))
+_AUTO_USES_NFTABLES_MASK = ((32, 4),)
 _NETWORK_POOLS = ((31, 6), (32, 1), (33, 0))
 
 
@@ -95,7 +96,7 @@ def calico_version(text: str) -> CalicoVersion:
         has_wireguard_ipv6=minor >= 24,
         has_nftables=minor >= 29,
         follows_kube_proxy=minor >= 32,
-        auto_uses_nftables_mask=minor >= 33,
+        auto_uses_nftables_mask=_has(release, _AUTO_USES_NFTABLES_MASK),
         masquerade_colon=_has(release, _MASQUERADE_COLON),
         hosts_from_status=minor not in (31, 32),
     )

@@ -55,10 +55,11 @@ def merge_selectors(*groups: Iterable[FlowSelector]) -> list[FlowSelector]:
     return list({frontend(one): one for group in groups for one in group}.values())
 
 
-def reported_selectors(selectors: Iterable[FlowSelector], flows: Iterable[Flow]) -> list[FlowSelector]:
+def reported_selectors(selectors: Iterable[FlowSelector], flows: Sequence[Flow]) -> list[FlowSelector]:
     """Return the selectors for a result. Each floating IP has one for untranslated flows, which are rare."""
     missed = {flow.destination[0] for flow in flows if flow.is_untranslated_udp}
-    return [selector for selector in selectors if not selector.untranslated or selector.addresses & missed]
+    return [selector for selector in selectors if not selector.untranslated or selector.addresses & missed
+            or (selector.masquerading and any(map(selector.lacks_masquerading, flows)))]
 
 
 def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int, bool]:
@@ -69,12 +70,14 @@ def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int, bool]:
 
 def _record(selectors: Sequence[FlowSelector], interrupted: bool) -> None:
     # If this fails, the run still deletes the flows. Only an interrupted run would leave some.
+    selectors = [selector for selector in selectors if not selector.masquerading]
     write_runtime_file(_FILE, {"interrupted": interrupted,
                                "selectors": [_to_json(one) for one in selectors]} if selectors else {})
 
 
 def _to_json(selector: FlowSelector) -> dict[str, Any]:
     fields = {**selector._asdict(), **{name: sorted(getattr(selector, name)) for name in _SETS}}
+    del fields["masquerading"]
     if not selector.untranslated:
         # The node agent can be of a release that does not know this field.
         del fields["untranslated"]

@@ -471,8 +471,8 @@ argument_specs:
         description:
           - The bits of the packet mark that Felix may use, for O(calico_nat_host_ips_forward_check).
           - Detected by default, from C(iptablesMarkMask), and with O(calico_nat_dataplane=nftables)
-            from C(nftablesMarkMask). Felix 3.32 reads the latter only if C(nftablesMode)
-            is C(Enabled), and so does the module.
+            from C(nftablesMarkMask). Felix before 3.32.4 reads the latter only
+            if C(nftablesMode) is C(Enabled), and so does the module.
         type: str
       calico_nat_dataplane:
         description:

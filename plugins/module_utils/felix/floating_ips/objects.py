@@ -9,7 +9,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from ...cluster.fields import FieldReader, KubernetesObject, flatten_lists
+from ...cluster.fields import FieldReader, KubernetesObject, ObjectError, flatten_lists
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ...messages import one_line
 from ...netfilter.rules.addresses import Address, parse_address, parse_network
@@ -68,7 +68,13 @@ def read_endpoints(raws: Iterable[object], node_name: str) -> tuple[list[Floatin
     warnings: list[str] = []
     found: list[FloatingIP] = []
     for item in read_objects("objects", raws, ("WorkloadEndpoint", "Pod"), warnings, namespaced=True):
-        found += _of_endpoint(item, node_name) if item.kind == "WorkloadEndpoint" else _of_pod(item, node_name)
+        try:
+            found += _of_endpoint(item, node_name) if item.kind == "WorkloadEndpoint" else _of_pod(item, node_name)
+        except ObjectError as error:
+            # The API server accepts any text in an annotation, from anybody who can create a pod.
+            if not (error.field.startswith("metadata.annotations[") and isinstance(error.value, str)):
+                raise
+            warnings.append(f"{error}, so this pod gets no floating IPs")
     return found, list(dict.fromkeys(warnings))
 
 

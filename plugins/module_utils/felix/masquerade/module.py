@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read_input
@@ -24,7 +25,7 @@ from ..module import Manager
 from ..options import POOLS_AND_HOSTS, MasqueradeOptions
 from ..parameter import Sign
 from ..unread import advice_for_last_entry, has_rule, refuse_loss, set_members
-from .chains import absent_rules, desired_rules
+from .chains import absent_rules, desired_rules, unmasqueraded_flows
 from .objects import read_hosts
 
 _NO_MASQUERADING = "This run would stop all masquerading"
@@ -62,7 +63,9 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
         all_hosts = [*hosts, *external] if family == IPV4 else hosts
         return desired_rules(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
-    return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
+    flows = partial(unmasqueraded_flows, pools, options)
+    return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools,
+                   stale_flows=(lambda _tables, state: flows(state.family), lambda family, *_tables: flows(family)))
 
 
 def _refuse_loss_of_hosts(options: MasqueradeOptions, objects: Sequence[Any], context: RunContext) -> None:

@@ -10,9 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...cluster.kept_fields import PROXY_CONFIG_KEY
 from ...cluster.lenient import value_at
-from ...cluster.reduce import is_proxy_config
+from ...cluster.reduce import is_proxy_config, proxy_config_text
 from ...netfilter.rules.addresses import family_of, is_loopback, parse_address
 from ...reconcile.origin import Origin
 from ..options import IPTABLES
@@ -41,8 +40,7 @@ def read_clues(objects: Sequence[Any], node_name: str, warnings: list[str]) -> C
         if kind == "Node" and name == node_name:
             node = item
         elif is_proxy_config(item):
-            with suppress(ValueError, TypeError):
-                configuration = options_in_configuration(json.loads(value_at(item, "data", PROXY_CONFIG_KEY)))
+            configuration = _configuration_in(item, warnings)
     pod_cidrs = value_at(node, "spec", "podCIDRs") or [value_at(node, "spec", "podCIDR")]
     info = value_at(node, "status", "nodeInfo")
     version = str(value_at(info, "kubeProxyVersion") or value_at(info, "kubeletVersion") or "")
@@ -53,6 +51,16 @@ def read_clues(objects: Sequence[Any], node_name: str, warnings: list[str]) -> C
         of_node._replace(versions=[PROXY_VERSIONS[name].minor for name in of_node.versions]),
         [cidr for cidr in pod_cidrs if cidr] if isinstance(pod_cidrs, list) else (),
         [ip for ip in node_addresses([node], node_name) if family_of(ip) and not is_loopback(parse_address(ip))])
+
+
+def _configuration_in(config_map: Any, warnings: list[str]) -> dict[str, Any]:
+    text = proxy_config_text(config_map)
+    try:
+        return options_in_configuration(json.loads(text)) if text else {}
+    except (ValueError, TypeError):
+        warnings.append("ConfigMap kube-system/kube-proxy: its configuration is ignored, because it is invalid. With "
+                        "remote_src, it must be JSON")
+        return {}
 
 
 def node_addresses(objects: Iterable[Any], node_name: str) -> list[str]:
@@ -68,7 +76,7 @@ def configured_mode(objects: Iterable[Any]) -> str:
     """Return the mode in the ConfigMap ``kube-system/kube-proxy``, such as ``nftables``; empty if there is none."""
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
-            configuration = json.loads(value_at(item, "data", PROXY_CONFIG_KEY))
+            configuration = json.loads(proxy_config_text(item))
             return str(value_at(configuration, "mode") or IPTABLES).lower()
     return ""
 
@@ -77,5 +85,5 @@ def configured_gates(objects: Iterable[Any]) -> dict[str, bool] | None:
     """Return the feature gates in the ConfigMap ``kube-system/kube-proxy``; None if there is no such ConfigMap."""
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
-            return gates_in_configuration(json.loads(value_at(item, "data", PROXY_CONFIG_KEY)))
+            return gates_in_configuration(json.loads(proxy_config_text(item)))
     return None

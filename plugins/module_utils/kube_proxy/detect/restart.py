@@ -11,9 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ...cluster.kept_fields import PROXY_CONFIG_KEY
-from ...cluster.lenient import value_at
-from ...cluster.reduce import is_proxy_config
+from ...cluster.reduce import is_proxy_config, proxy_config_text
 from ..arguments import FEATURE_GATES, ProxyParams
 from ..gates import LOCALHOST_GATE, gate_value
 from ..versions import PROXY_VERSIONS
@@ -44,5 +42,5 @@ def _configured(objects: Sequence[Any]) -> dict[str, Any]:
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
             return {"mode": configured_mode([item]),
-                    **options_in_configuration(json.loads(value_at(item, "data", PROXY_CONFIG_KEY)))}
+                    **options_in_configuration(json.loads(proxy_config_text(item)))}
     return {}

@@ -83,6 +83,10 @@ def _ports(item: ProxyObject) -> list[tuple[str, str, int]]:
     for index, raw in enumerate(item.mappings(item.raw, "ports", "ports")):
         field = f"ports[{index}]"
         protocol = item.protocol(raw, f"{field}.protocol")
+        if isinstance(raw.get("port"), int) and not 0 <= raw["port"] <= 0xFFFF:
+            # The API server does not check this number.
+            item.warn(f"{field}.port", raw["port"], "is ignored, because it is not an integer from 1 to 65535")
+            continue
         port = item.port(raw, "port", f"{field}.port")
         if raw.get("name") is None:
             item.warn(f"{field}.name", None, 'is missing, so the port is ignored. An unnamed port has the name ""')

@@ -14,6 +14,8 @@ import re
 import socket
 import struct
 from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache
+from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
 from ..errors import FlowError
@@ -52,6 +54,15 @@ class FlowSelector(NamedTuple):
     terminating: frozenset[Endpoint] = frozenset()
     #: Select only the UDP flows, to any port, whose destination is not translated. They began before the rule for it.
     untranslated: bool = False
+    #: Instead of a frontend: the networks whose pods are masqueraded, and those to which they are not.
+    masquerading: tuple[tuple[str, ...], tuple[str, ...]] | None = None
+
+    def lacks_masquerading(self, flow: Flow) -> bool:
+        """Return whether a UDP flow began before the rule that masquerades it. One that gets replies works as it is."""
+        if not self.masquerading or flow.protocol != UDP or flow.answered or flow.reply_destination != flow.source:
+            return False
+        pools, excluded = self.masquerading
+        return _is_in(flow.source[0], pools) and not _is_in(flow.reply_source[0], excluded)
 
     @property
     def protocol_name(self) -> str:
@@ -85,8 +96,17 @@ def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
     """Return all selected flows. Raises ``FlowError``."""
     flows: list[Flow] = []
     for family in dict.fromkeys(selector.family for selector in selectors):
-        flows += _selected_flows(family, [selector for selector in selectors if selector.family == family])
+        if own := [selector for selector in selectors if selector.family == family and not selector.masquerading]:
+            flows += _selected_flows(family, own)
+    for selector in selectors:
+        if selector.masquerading:
+            flows += filter(selector.lacks_masquerading, list_flows(selector.family, _IS_UDP))
     return flows
+
+
+@lru_cache(maxsize=4096)
+def _is_in(address: str, networks: tuple[str, ...]) -> bool:
+    return any(ip_address(address) in ip_network(network, strict=False) for network in networks)
 
 
 def _selected_flows(family: str, selectors: Sequence[FlowSelector]) -> list[Flow]:

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from ....module_utils.cluster.reduce import proxy_config_text
 from ....module_utils.kube_proxy.gates import EXTERNAL_IPS_GATE
 from .checks import Checks
 from .export import Endpoint, Export, Item, family, name_of, plain, value, varied
@@ -191,7 +192,7 @@ class ServiceChecks:
         return {"blocked" if is_in(frontend.address, self._network.blocked) else how: True}
 
     def _proxy_configuration(self) -> Any:
-        return next((yaml.safe_load(value(item, "data", "config.conf") or "")
+        return next((yaml.safe_load(proxy_config_text(item) or "")
                      for item in self._export.kinds["ConfigMap"] if name_of(item) == "kube-system/kube-proxy"), None)
 
     def _serves_external_ips(self) -> bool:

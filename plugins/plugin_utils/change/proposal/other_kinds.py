@@ -7,12 +7,10 @@ from __future__ import annotations
 
 import json
 
-import yaml
-
 from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION, PROXY_CONFIG_KEY
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.messages import short_repr
-from ...common.cluster.yaml_documents import parse_yaml
+from ...common.cluster.reduce import proxy_configuration
 from .allocation import family_name
 from .cluster_ips import RECREATE
 from .field_types import ADDRESS, REACHABLE_ADDRESS, check_fields
@@ -106,12 +104,3 @@ def _check_addresses(addresses: list[str] | None, address_type: str, field: str)
     for index, address in enumerate(addresses):
         if family_name(address) != address_type:
             raise RejectedField(f"{field}[{index}]", f"{address} is not of the addressType {address_type}")
-
-
-def proxy_configuration(config_map: ApiObject) -> ApiObject | None:
-    """Return the configuration in kube-proxy's ConfigMap; None if it is missing or invalid."""
-    try:
-        configuration = parse_yaml(value_at(config_map, "data", PROXY_CONFIG_KEY).encode(), True)[0]
-    except (yaml.YAMLError, ValueError, TypeError, AttributeError, IndexError, RecursionError):
-        return None
-    return configuration if isinstance(configuration, dict) else None

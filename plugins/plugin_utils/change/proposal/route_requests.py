@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import product
 from typing import NamedTuple
 
 from ....module_utils.cluster.lenient import mappings_among
@@ -83,14 +84,23 @@ def request_remarks(objects: Sequence[ObjectEdit], before: ServiceFrontends, aft
         if old_rules == new_rules:
             continue
         # A new rule that does not work can take requests from a wider one, so the matches of both sides count.
-        for match in dict.fromkeys(checked.rule.match for checked in (*old_rules, *new_rules)):
-            for cause in _Request(host, match, old_rules, new_rules, surroundings).causes():
+        matches = dict.fromkeys(checked.rule.match for checked in (*old_rules, *new_rules))
+        for match, parent in product(matches, sorted({checked.rule.parent for checked in old_rules})):
+            for cause in _Request(host, match, *_at(parent, old_rules, new_rules), surroundings).causes(parent):
                 prefix = f"{protocol} on " if protocol else host or "*"
                 requests[cause][prefix + (match.pattern or match.path or "/")] = None
     for cause, names in requests.items():
         yield Remark(RemarkLevel.LOSS if cause.is_certain else RemarkLevel.UNKNOWN, cause.text,
                      f"requests for {first_names(list(names))} through {cause.key.title} "
                      f"{'fail' if cause.is_certain else 'can fail'}", cause.key, cause.file, cause.services)
+
+
+def _at(parent: str, old: list[_CheckedRule], new: list[_CheckedRule]) -> tuple[list[_CheckedRule], list[_CheckedRule]]:
+    """Return the rules of one Gateway, and those that its routes become. Any rule can replace one of an Ingress."""
+    own = [checked for checked in old if parent in ("", checked.rule.parent)]
+    known = {(checked.rule.edit.key, checked.rule.parent) for checked in old}
+    return own, [checked for checked in new if parent in ("", (rule := checked.rule).parent) or (
+        (rule.edit.key, rule.parent) not in known and (not rule.parent or (rule.edit.key, parent) in known))]
 
 
 class _Routing:
@@ -146,9 +156,9 @@ class _Request:
         self._old, self._new = self._chosen(old_rules), self._chosen(new_rules)
         self._old_services, self._new_services = _services(self._old), _services(self._new)
 
-    def causes(self) -> Iterator[_Cause]:
-        """Yield why requests fail that had a working backend."""
-        if not self._old_services:
+    def causes(self, parent: str) -> Iterator[_Cause]:
+        """Yield why requests fail that had a working backend at this parent."""
+        if not any(checked.working and checked.rule.parent == parent for checked in self._old):
             return
         if self._lacks_rule():
             yield self._of_missing_rule()

@@ -79,6 +79,8 @@ class RouteRule(NamedTuple):
     is_default: bool = False
     #: Why no listener accepts the route; empty if one does, or if that is unknown.
     detachment: str = ""
+    #: The Gateway or ListenerSet; empty for an Ingress.
+    parent: str = ""
 
     @property
     def protocol(self) -> str:
@@ -152,9 +154,9 @@ def _of_route(edit: ObjectEdit, spec: ApiObject, gateways: Gateways) -> Iterator
     places = dict.fromkeys(place for host in hosts or [""] for place in _places(edit.key, spec, host, gateways))
     for rule in filterfalse(_redirects_to_itself, mappings_among(spec.get("rules")) or [{}]):
         backends = _route_backends(edit.key, rule)
-        for host, listener, detachment in places:
+        for host, listener, detachment, parent in places:
             for match in mappings_among(rule.get("matches")) or [{}]:
-                entry = RouteRule(edit, host, _route_match(match), backends, detachment=detachment)
+                entry = RouteRule(edit, host, _route_match(match), backends, detachment=detachment, parent=parent)
                 yield entry._replace(host="", match=Match(pattern=listener)) if entry.protocol else entry
 
 
@@ -188,22 +190,24 @@ def _route_match(match: ApiObject) -> Match:
     return _path_match(path.get("type"), path.get("value"))._replace(conditions=frozenset(conditions))
 
 
-def _places(route: ObjectKey, spec: ApiObject, host: str, gateways: Gateways) -> list[tuple[str, str, str]]:
-    """Return the host name, the listener and the detachment for each listener at which a route serves a host name."""
-    places, detachment = [], "it has no parentRefs"
-    for parent in mappings_among(spec.get("parentRefs")):
+def _places(route: ObjectKey, spec: ApiObject, host: str, gateways: Gateways) -> list[tuple[str, str, str, str]]:
+    """Return host name, listener, detachment and parent for each listener of a route. A service mesh has none."""
+    parents = mappings_among(spec.get("parentRefs"))
+    places, detached = [], [] if parents else [(host, "a listener", "it has no parentRefs", "")]
+    for parent in (parent for parent in parents if parent.get("kind") not in ("Service", "ServiceEntry")):
         key = ObjectKey(str(parent.get("kind") or "Gateway"), str(parent.get("namespace") or route.namespace),
                         str(parent.get("name")))
         section = one_line(parent.get("sectionName") or parent.get("port") or "")
         if key not in gateways:
-            places.append((host, f"{key.full_name} {section}".strip(), ""))
+            places.append((host, f"{key.full_name} {section}".strip(), "", key.title))
             continue
         detachment = f"{key.title} has no listener {section}".strip() + " that accepts it"
+        detached.append((host, "a listener", detachment, key.title))
         for listener in mappings_among(spec_of(gateways[key]).get("listeners")):
             name = str(listener.get("hostname") or "")
             if _accepts(listener, key, route, parent) and (_includes(name, host) or _includes(host, name)):
-                places.append((host if _includes(name, host) else name, f"port {listener.get('port')}", ""))
-    return places or [(host, "a listener", detachment)]
+                places.append((host if _includes(name, host) else name, f"port {listener.get('port')}", "", key.title))
+    return places or detached
 
 
 def _accepts(listener: ApiObject, gateway: ObjectKey, route: ObjectKey, parent: ApiObject) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 
 from ....module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ....module_utils.cluster.lenient import mapping_in
+from ...common.cluster.reduce import proxy_configuration
 from .calico_changes import CalicoChanges
 from .field_changes import FieldChange, describe_fields, field_changes
 from .harmless import (
@@ -23,7 +24,6 @@ from .harmless import (
 )
 from .manifests import ObjectEdit
 from .objects import ApiObject, labels_of, spec_of
-from .other_kinds import proxy_configuration
 from .remarks import Remark, unknown_remark
 from .templates import Workload
 

@@ -56,6 +56,7 @@ class PreviewReport:
         for entry in refused_entries(fleet.verdict, fleet.entries):
             files = self._files(entry.services or entry.names or entry.subjects, entry.files, entry.kind)
             self._hosts[Refusal(entry.text, files, names_hosts=True)] = list(entry.hosts)
+        self._has_loss = fleet.verdict.risk == Risk.LOSS
         for harm in fleet.verdict.refused:
             if harm.risk != Risk.LOSS:
                 self._hosts[self._refusal(harm)] = list(harm.hosts)
@@ -63,7 +64,8 @@ class PreviewReport:
     @property
     def caveat(self) -> str:
         """What the report must say first; usually empty."""
-        return _NOTHING_EVALUATED if self._facts.not_evaluated and not self._facts.manifests else ""
+        is_evaluated = self._facts.manifests or self._has_loss
+        return _NOTHING_EVALUATED if self._facts.not_evaluated and not is_evaluated else ""
 
     @property
     def refused(self) -> list[str]:

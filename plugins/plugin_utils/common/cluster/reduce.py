@@ -19,7 +19,7 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ....module_utils.cluster.kinds import kinds_read, with_markers
 from ....module_utils.cluster.mistakes import find_mistakes
-from ....module_utils.cluster.reduce import compress_items, is_proxy_config, reduce_items
+from ....module_utils.cluster.reduce import compress_items, is_proxy_config, proxy_config_text, reduce_items
 from ....module_utils.messages import one_line
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..vault import decrypted_path
@@ -67,6 +67,15 @@ def reduce_objects(items: list[Any]) -> list[Any]:
             if isinstance(text, str):
                 data[PROXY_CONFIG_KEY] = json.dumps(parse_yaml(text.encode())[0], sort_keys=True)
     return reduced
+
+
+def proxy_configuration(config_map: dict[str, Any]) -> dict[str, Any] | None:
+    """Return the configuration in kube-proxy's ConfigMap; None if it is missing or invalid."""
+    try:
+        configuration = parse_yaml(proxy_config_text(config_map).encode(), True)[0]
+    except (yaml.YAMLError, ValueError, TypeError, AttributeError, IndexError, RecursionError):
+        return None
+    return configuration if isinstance(configuration, dict) else None
 
 
 def compress(source: str, items: list[Any]) -> bytes:

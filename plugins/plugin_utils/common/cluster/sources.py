@@ -20,7 +20,8 @@ from ....module_utils.cluster.file import ClusterFileError, decompress, list_ite
 from ....module_utils.cluster.kept_fields import MARKER_KIND
 from ....module_utils.cluster.listing import RESOURCES
 from ....module_utils.cluster.mistakes import meant_kind, mistyped_kinds
-from ....module_utils.cluster.reduce import reduce_items
+from ....module_utils.cluster.reduce import reduce_items, with_proxy_config
+from ....module_utils.cluster.unused_input import WARNED_KINDS
 from ....module_utils.files.content import InputError, check_not_redacted
 from ....module_utils.messages import join_first
 from ..bundles.contents import Member, files_below, has_members, members_of
@@ -72,9 +73,11 @@ def load_cluster(paths: Sequence[str], warn: Callable[[str], None] | None = None
     warnings: list[str] = []
     try:
         if len(paths) == 1 and not has_members(paths[0]):
-            return in_one_group([item for _path, item in _of_source(paths[0], warnings)], warnings)
-        with no_garbage_collection():
-            return in_one_group(list(_merge(pair for path in paths for pair in _of_source(path, warnings))), warnings)
+            items = [item for _path, item in _of_source(paths[0], warnings)]
+        else:
+            with no_garbage_collection():
+                items = list(_merge(pair for path in paths for pair in _of_source(path, warnings)))
+        return in_one_group(with_proxy_config(items), warnings)
     finally:
         for text in warnings:
             (warn or Display().warning)(text)
@@ -135,7 +138,7 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
         warnings.append(f"{error}. The file is skipped")
         return None
     resource = _resource(title)
-    if not resource and (not any(map(_is_read, set(_kinds_in(data))))
+    if not resource and (not any(_is_read(kind.decode(), member) for kind in set(_kinds_in(data)))
                          or (is_text and not _begins_like_objects(data))):
         return None
     try:
@@ -150,8 +153,8 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
     return list_items(title, parts) if parts else None
 
 
-def _is_read(kind: bytes) -> bool:
-    return kind.decode() in WORKLOAD_RESOURCES or bool(meant_kind(kind.decode()))
+def _is_read(kind: str, member: Member) -> bool:
+    return kind in WORKLOAD_RESOURCES or bool(meant_kind(kind)) or (kind in WARNED_KINDS and not member.bundle)
 
 
 def _is_other(part: Any) -> bool:
@@ -165,7 +168,7 @@ def _is_other(part: Any) -> bool:
 
 
 def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
-    """Yield the objects of the kinds that the collection reads, each once."""
+    """Yield the objects of the kinds that the collection reads or warns about, each once."""
     seen: dict[object, tuple[str, list[Any]]] = {}
     for path, item in found:
         identity = object_identity(item)
@@ -173,7 +176,7 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
             yield item  # The modules report invalid objects.
             continue
         group = identity[0].rpartition("/")[0]
-        if not kind_of(item) and (
+        if not kind_of(item) and identity[1] not in WARNED_KINDS and (
                 identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]])):
             continue
         # The later fields are for the diagnosis. No rule depends on them, and some change often.

@@ -127,7 +127,7 @@ def test_what_cannot_be_compared_has_a_reason():
 
 @pytest.mark.parametrize(("version", "setting", "expected"), [
     ("v3.31.7", "Enabled", "0xff00"), ("v3.32.1", "Enabled", "0xff00"), ("v3.32.1", "Auto", "0xff0000"),
-    ("v3.33.0", "Auto", "0xff00"), ("v3.33.0", "Disabled", "0xff0000")])
+    ("v3.32.4", "Auto", "0xff00"), ("v3.33.0", "Auto", "0xff00"), ("v3.33.0", "Disabled", "0xff0000")])
 def test_the_mark_mask_is_the_one_that_felix_reads(version, setting, expected):
     spec = {"nftablesMode": setting, "nftablesMarkMask": 0xFF00, "iptablesMarkMask": 0xFF0000}
     detection = detect(FakeNode(proxy=True), version, spec=spec, module=CALICO_HOST_IPS)

@@ -186,6 +186,7 @@ def test_ignored_floating_ips_of_a_pod_are_warnings() -> None:
 
 
 @pytest.mark.parametrize("text", ["198.51.100.1", "[198.51.100.1]", '"198.51.100.1"', "[1]", "{}"])
-def test_annotation_that_is_not_a_list_is_refused(text: str) -> None:
-    with pytest.raises(ObjectError, match="Pod web/a: metadata.annotations.*is not a JSON list of strings"):
-        read_endpoints([pod("a", text, "10.65.0.2")], "node1")
+def test_annotation_that_is_not_a_list_affects_only_its_pod(text: str) -> None:
+    [other], [warning] = read_endpoints([pod("a", text, "10.65.0.2"), pod("b", '["192.0.2.9"]', "10.65.0.3")], "node1")
+    assert other.endpoint == "web/b" and warning.startswith("Pod web/a: metadata.annotations[")
+    assert warning.endswith("is not a JSON list of strings, so this pod gets no floating IPs")

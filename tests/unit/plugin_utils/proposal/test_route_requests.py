@@ -60,7 +60,15 @@ FOREIGN = route(space="other", namespace="default")
 REDIRECT = redirect(scheme="https")
 CANARY = {"backendRefs": [{"name": "shop", "port": 80}, {"name": "gone", "port": 80}]}
 TCP = route(kind="TCPRoute", parent={"sectionName": "db"})
+INTERNAL, MESH = {"name": "internal"}, {"group": "", "kind": "Service", "name": "shop"}
 CASES = {
+    "other Gateway": ([route(), route("b", parent=INTERNAL)], [route("b", parent=INTERNAL)], "loss"),
+    "other Gateway for all hosts": ([route(), route("b", "", parent=INTERNAL)], [route("b", "", parent=INTERNAL)],
+                                    "loss"),
+    "broken at another Gateway": ([route()], [route(), route("b", parent=INTERNAL, port=81)], ""),
+    "back to an Ingress": ([route()], [ingress()], ""),
+    "deleted in a mesh": ([route(parent=MESH)], [], ""),
+    "a mesh replaces no Gateway": ([route()], [route(parent=MESH)], "loss"),
     "renamed": ([ingress()], [ingress("new")], ""),
     "renamed and misspelled": ([ingress()], [ingress("new", to="shpo")], "loss"),
     "deleted": ([ingress()], [], "loss"),
@@ -122,6 +130,15 @@ def test_requests_are_judged_by_host_name_and_path(tmp_path, base, head, expecte
     ([gateway()], [ingress()], [route(parent={"port": 81})], "loss"), ([grant()], [ingress()], [FOREIGN], "")])
 def test_objects_of_the_export_count(tmp_path, exported, base, head, expected):
     assert levels(compared(tmp_path, [*export(*RUNNING), *exported], base, head)) == expected
+
+
+@pytest.mark.parametrize(("base", "head"), [
+    (route(), route(parent=INTERNAL)), (route(), route(parent={"kind": "ListenerSet"})), (gateway(), gateway(port=81)),
+    (REDIRECT, redirect(scheme="http")),
+    [manifest("ListenerSet", "more", GATEWAY, spec={"listeners": [{"port": port}]}) for port in (80, 81)]])
+def test_other_changes_of_the_gateway_api_are_unknown(tmp_path, base, head):
+    proposal = compared(tmp_path, export(*RUNNING), [service(), base], [service(), head])
+    assert [remark.level for remark in proposal.remarks] == ["unknown"]
 
 
 def test_a_grant_can_be_in_a_namespace_without_manifests(tmp_path):

@@ -136,3 +136,10 @@ def test_a_cut_closes_its_code_block_and_names_what_is_missing():
     assert len(text.encode()) <= 20_000 and text.count("````") == 2
     assert text.endswith("lines, with the sections node2. Advice.\n")
     assert document(lines, 10 ** 6, "Advice.") == "\n".join(lines) + "\n"
+
+
+def test_a_loss_of_an_ingress_counts_as_evaluated(tmp_path):
+    ingress = manifest("Ingress", "front", "networking.k8s.io/v1",
+                       spec={"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}})
+    report = previewed(tmp_path, CLUSTER, deleted=[ingress], base=[ingress], modules=PROXY)
+    assert report["verdict"]["result"] == "loss" and "othing was evaluated" not in (tmp_path / "plan.md").read_text()
