@@ -46,6 +46,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.hea
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.drift import RULES_STALE
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import _to_json
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
@@ -116,7 +117,8 @@ def current_formats(folder):
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0]
                                                 for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
-    found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)
+    found[formats.RUNTIME_RECORD.name].update(
+        _to_json(FlowSelector("ipv4", frozenset(), 0, frozenset(), "", "", untranslated=True)))
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)

@@ -35,7 +35,7 @@ _LOADING_TIME = 60.0
 #: Seconds for its service manager to start it again: after another version was installed, and after it has ended.
 _UPGRADE_TIME, _RESTART_TIME = 15.0, 5.0
 _RETRY_SECONDS = 0.1
-#: The modules of Calico load no code of kube-proxy, which also has this name.
+#: The name of kube-proxy's nftables table. Importing it would make each Calico module load kube-proxy's code.
 _PROXY_TABLE = "kube-proxy"
 _CONSEQUENCE = ("So this run uses the objects of the controller, whose endpoints may be older than those of the "
                 "node's rules")
@@ -120,18 +120,24 @@ def followed_input(state_dir: StateDir, module: str, read_at: float | None) -> F
         return FollowedInput(answer.objects)
     if answer.state == FollowerState.UNFOLLOWED:
         return FollowedInput()
-    problem, configurations = f"nodenet-follow {_problem(state_dir, answer)}", configurations_in_force(state_dir)
-    present = next((applied for applied in configurations if applied.module == module), None)
+    present = next((applied for applied in configurations_in_force(state_dir) if applied.module == module), None)
     is_older = answer.state == FollowerState.SILENT and _has_older_follower(state_dir)
     if present is None or not follows_cluster(present) or is_older:
-        return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
+        return FollowedInput(warning=f"nodenet-follow {_problem(state_dir, answer)}. {_CONSEQUENCE}")
+    return _newest_objects(state_dir, present, answer, read_at)
+
+
+def _newest_objects(state_dir: StateDir, present: Configuration, answer: FollowerAnswer,
+                    read_at: float | None) -> FollowedInput:
+    """Return the input for a module that the follower updates, while that has no current objects."""
+    problem = f"nodenet-follow {_problem(state_dir, answer)}"
     saved, unsaved = FollowedObjects(state_dir, lambda _warning: None), read_runtime_file(FOLLOW_UNSAVED)
     if read_at and read_at > (unsaved.get("time") or saved.changed_at()):
         return FollowedInput(warning=f"{problem}. So this run uses the objects that it has read from the API")
     warning = f"{problem}. So this run keeps the last objects of the node, and changes only options. {_HOW_TO_UPDATE}"
     if answer.objects is not None and answer.source in ("", present.source):
         return FollowedInput(answer.objects, warning)
-    objects = objects_for(present, saved.read(configurations))
+    objects = objects_for(present, saved.read([present]))
     if present.source in unsaved.get("sources", ()):
         return FollowedInput(objects or {}, warning, f"{problem}, and the rules can be newer than its saved objects. "
                                                      f"So this run does not change them. {_HOW_TO_UPDATE}")

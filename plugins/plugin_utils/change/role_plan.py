@@ -78,7 +78,7 @@ def pin_problem(role: RoleSteps) -> str:
         return ""
     if weaker := first_of(plan.weaker_settings(role.host, role.window.settings, 1), ". "):
         return less_protection(weaker)
-    # Without these two, the changes of the node show whether its input is the planned one.
+    # If the plan has no snapshot or the host has no node_cluster, only the hashes of the node's changes are compared.
     if plan.has_snapshot and not plan.is_followed(role.host) and (cluster := _node_cluster(role)):
         return plan.input_problem(cluster[1]._asdict())
     return ""

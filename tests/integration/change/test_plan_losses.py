@@ -160,7 +160,7 @@ def test_a_window_with_six_edits_has_short_lines(window):
 def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(window):
     fleet, before = window.fleet, window.fleet.saves()
     window.set([], node_refuse=["losses"])
-    fleet.playbook("plan").failed(f"Losses are refused: floating IP {FLOATING} is removed from node1")
+    fleet.playbook("plan").failed(f"Losses are refused: floating IP {FLOATING} (red in the summary)")
     assert junit_outcomes((fleet.folder / ".nodenet/plan.xml").read_bytes()) == {
         "node1": "failure", "node2": "passed", "node3": "passed"}
     fleet.playbook("apply").failed("the run would break connections", "1 refused")

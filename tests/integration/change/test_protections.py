@@ -124,10 +124,15 @@ def an_export_of_one_namespace_fails(site):
 
 
 def a_review_that_fails_leaves_no_older_one(site):
+    def reports():
+        return {path.read_text() for path in (site.folder / "reports").glob("*.*")}
+
     site.review().ok()
+    older = reports()
     (site.folder / "cluster.json").write_text("{")
     site.review().failed()
-    assert not [path for path in (site.folder / "reports").iterdir() if path.suffix in (".html", ".md", ".json")]
+    assert older and older.isdisjoint(reports())
+    assert not (site.folder / site.plan).exists() or site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
 
 
 def a_rollback_after_a_refusal_changes_nothing(site):

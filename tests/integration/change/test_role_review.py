@@ -65,7 +65,8 @@ def test_the_role_shows_and_saves_the_summary_of_a_plan(window):
     assert "What changes for connections" not in run.stdout
     assert "+-A cali-cidr-block" in run.stdout
     saved = window.fleet.folder / "saved"
-    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md", "snapshots"]
+    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md", "review.xml",
+                                                             "snapshots"]
     assert window.fleet.read("saved/review.json")["entries"] == window.fleet.read(".nodenet/plan.json")["entries"]
     counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
     assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",
@@ -81,7 +82,7 @@ def test_a_real_run_refuses_losses_as_the_summary_does(window):
                prerequisites_sysctl_file=str(fleet.folder / "sysctl.conf"), prerequisites_install=False,
                prerequisites_br_netfilter=False)
     set_host(fleet, "node1", **REFUSES)
-    run = site(fleet).failed(f"Losses are refused: floating IP {FLOATING} is removed from node1")
+    run = site(fleet).failed(f"Losses are refused: floating IP {FLOATING} (red in the summary)")
     assert run.count("failed") == dict.fromkeys(fleet.nodes, 1)
     assert (run.changed(), fleet.saves(), (fleet.folder / "sysctl.conf").exists()) == (False, before, False)
     # Alone, node1 loses the floating IP. The host that takes it over refuses nothing.
@@ -170,7 +171,7 @@ def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
                calico_nat_state_dir="{{ node_state_dir }}")
     set_host(window.fleet, "node2", calico_nat_masq_pools=[{**POOL, "masquerade": False}])
     role = {"role": "metal.nodenet.calico_nat", "when": "inventory_hostname != 'node1'"}
-    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16: mas")
+    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16 (red")
     [summary] = summaries(run)
     assert summary[-1] == "2 nodes: 2 to change, 0 unchanged"
     assert run.count("failed") == {"node1": 0, "node2": 1, "node3": 1}

@@ -39,7 +39,7 @@ _RETRY_SECONDS = 0.1
 
 
 class FollowedStep(NamedTuple):
-    """The rollback of one module. False if the node has these rules."""
+    """The rollback of one module. A step is false if the node already has the rules that it would write."""
 
     configuration: Configuration
     objects: Sequence[Any]

@@ -12,7 +12,7 @@ from .resources import KINDS, Objects
 from .sharing import FollowerAnswer, FollowerState
 from .store import Store
 
-#: In place of a source.
+#: Replaces ``Configuration.source`` while kube-proxy writes a module's rules, and equals no real source.
 _PROXY = "kube-proxy"
 
 
@@ -45,9 +45,11 @@ class ObjectsInForce:
         """
         module, changes = configuration.module, sum(self._store.changes_of[kind] for kind in kinds)
         is_other = self._sources.setdefault(module, configuration.source) != configuration.source
-        # A change that arrives shows that a watch works again, before its problem ends.
-        if is_other and self._problem(kinds) and self._replaced.setdefault(module, changes) == changes:
-            return True
+        if is_other and self._problem(kinds):
+            changes_when_noticed = self._replaced.setdefault(module, changes)
+            # A change that arrives shows that a watch works again, before its problem ends.
+            if changes == changes_when_noticed:
+                return True
         self._sources[module] = configuration.source
         self._replaced.pop(module, None)
         return False

@@ -81,7 +81,7 @@ def _covered_hosts(view: NodeView, table: str, chain: str) -> Iterator[Finding]:
         deciding = forward_drop(view, table, _packets(single(1), UPLINK, named[0][1])) if named else None
         if deciding and calico_name(deciding.chain) == CIDR_BLOCK:
             cause = old_chains(view, deciding) or blocked_range(deciding)
-            # Without that object, the range can be an option of service_loop_block, whose user was warned.
+            # Without a BGPConfiguration, an operator may have blocked the range on purpose with service_loop_block.
             if not any(item.get("kind") == "BGPConfiguration" for item in view.objects):
                 cause = cause._replace(code=RESTRICTED, fix=cause.fix or cause.code.fix)
             yield cause.finding([name for name, _address in named])

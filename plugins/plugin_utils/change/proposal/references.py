@@ -93,12 +93,12 @@ def _of_calls(callers: Sequence[ObjectEdit], before: ServiceFrontends, after: Se
               open_namespaces: Collection[str]) -> Iterator[Remark]:
     old = [call for edit in callers for call in _calls(edit, edit.old)]
     worked = {call.backend for call in old if not backend_fault(call.backend, before)}
-    # For each call that has failed no request: whether that is only because the API server skipped it.
-    skipped = {call.purpose: call.backend not in worked for call in old if call.backend in worked or call.is_optional}
+    answered = {call.purpose for call in old if call.backend in worked}
+    optional = {call.purpose for call in old if call.is_optional}
     for call in (call for edit in callers for call in _calls(edit, edit.new)):
         if call.backend in worked:
             yield from _of_call(call, after, ())
-        elif call.purpose in skipped and not (skipped[call.purpose] and call.is_optional):
+        elif call.purpose in (answered if call.is_optional else answered | optional):
             yield from _of_call(call, after, open_namespaces)
 
 

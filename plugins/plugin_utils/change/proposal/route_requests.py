@@ -83,9 +83,7 @@ def request_remarks(objects: Sequence[ObjectEdit], before: ServiceFrontends, aft
         old_rules, new_rules = old.for_host(protocol, host), new.for_host(protocol, host)
         if old_rules == new_rules:
             continue
-        # A new rule that does not work can take requests from a wider one, so the matches of both sides count.
-        matches = dict.fromkeys(checked.rule.match for checked in (*old_rules, *new_rules))
-        for match, parent in product(matches, sorted({checked.rule.parent for checked in old_rules})):
+        for match, parent in _cases(old_rules, new_rules):
             for cause in _Request(host, match, *_at(parent, old_rules, new_rules), surroundings).causes(parent):
                 prefix = f"{protocol} on " if protocol else host or "*"
                 requests[cause][prefix + (match.pattern or match.path or "/")] = None
@@ -93,6 +91,12 @@ def request_remarks(objects: Sequence[ObjectEdit], before: ServiceFrontends, aft
         yield Remark(RemarkLevel.LOSS if cause.is_certain else RemarkLevel.UNKNOWN, cause.text,
                      f"requests for {first_names(list(names))} through {cause.key.title} "
                      f"{'fail' if cause.is_certain else 'can fail'}", cause.key, cause.file, cause.services)
+
+
+def _cases(old: list[_CheckedRule], new: list[_CheckedRule]) -> Iterable[tuple[Match, str]]:
+    """Return each match at each parent. A new rule that does not work can take requests from a wider one."""
+    matches = dict.fromkeys(checked.rule.match for checked in (*old, *new))
+    return product(matches, sorted({checked.rule.parent for checked in old}))
 
 
 def _at(parent: str, old: list[_CheckedRule], new: list[_CheckedRule]) -> tuple[list[_CheckedRule], list[_CheckedRule]]:

@@ -194,7 +194,7 @@ def _places(route: ObjectKey, spec: ApiObject, host: str, gateways: Gateways) ->
     """Return host name, listener, detachment and parent for each listener of a route. A service mesh has none."""
     parents = mappings_among(spec.get("parentRefs"))
     places, detached = [], [] if parents else [(host, "a listener", "it has no parentRefs", "")]
-    for parent in (parent for parent in parents if parent.get("kind") not in ("Service", "ServiceEntry")):
+    for parent in filterfalse(lambda parent: parent.get("kind") in ("Service", "ServiceEntry"), parents):
         key = ObjectKey(str(parent.get("kind") or "Gateway"), str(parent.get("namespace") or route.namespace),
                         str(parent.get("name")))
         section = one_line(parent.get("sectionName") or parent.get("port") or "")

@@ -48,6 +48,7 @@ class PreviewReport:
 
     def __init__(self, folder: str, remarks: Remarks, fleet: Fleet) -> None:
         """``folder``: see ``preview/stored.py``. ``remarks``: those with which ``fleet`` was read."""
+        self._has_loss = fleet.verdict.risk == Risk.LOSS
         self._facts, self._remarks, self._is_refused = read_facts(folder), remarks, bool(fleet.verdict.refused)
         if self.caveat:
             note = Entry(EntryKind.NOTE, self.caveat, list(fleet.hashes), _NO_KINDS, shows_hosts=False)
@@ -56,7 +57,6 @@ class PreviewReport:
         for entry in refused_entries(fleet.verdict, fleet.entries):
             files = self._files(entry.services or entry.names or entry.subjects, entry.files, entry.kind)
             self._hosts[Refusal(entry.text, files, names_hosts=True)] = list(entry.hosts)
-        self._has_loss = fleet.verdict.risk == Risk.LOSS
         for harm in fleet.verdict.refused:
             if harm.risk != Risk.LOSS:
                 self._hosts[self._refusal(harm)] = list(harm.hosts)

@@ -138,8 +138,7 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
         warnings.append(f"{error}. The file is skipped")
         return None
     resource = _resource(title)
-    if not resource and (not any(_is_read(kind.decode(), member) for kind in set(_kinds_in(data)))
-                         or (is_text and not _begins_like_objects(data))):
+    if not resource and (not _has_read_kind(data, member) or (is_text and not _begins_like_objects(data))):
         return None
     try:
         check_not_redacted(data.decode(errors="replace") if resource else "")
@@ -153,8 +152,9 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
     return list_items(title, parts) if parts else None
 
 
-def _is_read(kind: str, member: Member) -> bool:
-    return kind in WORKLOAD_RESOURCES or bool(meant_kind(kind)) or (kind in WARNED_KINDS and not member.bundle)
+def _has_read_kind(data: bytes, member: Member) -> bool:
+    return any(kind in WORKLOAD_RESOURCES or meant_kind(kind) or (kind in WARNED_KINDS and not member.bundle)
+               for kind in map(bytes.decode, set(_kinds_in(data))))
 
 
 def _is_other(part: Any) -> bool:
