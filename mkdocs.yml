@@ -33,17 +33,16 @@ not_in_nav: |
   /plugins/
 nav:
   - Contents: README.md
-  - Start:
+  - Guide:
+      - Install and begin: overview.md
+      - Modules: guide/modules.md
+      - The role: guide/role.md
+      - Review a change: guide/review.md
+      - Recipes: guide/recipes.md
+      - Molecule: guide/molecule.md
+  - Change windows:
       - Tutorial: tutorial.md
-      - Concepts: concepts.md
-  - Write rules:
-      - Modules: writing-rules.md
-      - Roles and daily changes: review.md
-      - Variables: variables.md
       - Change window: runbook.md
-      - Plans and effects: plans.md
-      - Expectations: expectations.md
-      - Test with Molecule: molecule.md
       - Run in CI: ci.md
       - Replace kube-proxy: follow.md
       - Switch to nftables: nftables.md
@@ -68,6 +67,12 @@ nav:
           - prerequisites: roles/prerequisites/README.md
           - persistence: roles/persistence/README.md
           - follow: roles/follow/README.md
+      - Concepts: concepts.md
+      - Input of the modules: writing-rules.md
+      - Variables: variables.md
+      - Plans and effects: plans.md
+      - Expectations: expectations.md
+      - The Molecule scenario: molecule.md
       - Playbooks: playbooks.md
       - Codes: findings.md
       - Detection: detection.md

@@ -1934,7 +1934,8 @@ releases:
         - Roles - in check mode, ``review.json`` is a plan. ``-e nodenet_plan=`` pins
           a real run of the role, or ``apply``, to it. ``nodenet_plan`` in the inventory
           still pins only ``apply``.
-      release_summary: A run writes what was reviewed, whichever way it is started.
+      release_summary: A pinned run writes what was reviewed, whichever way it is
+        started.
     fragments:
       - 0.7.0.yml
       - async-attribute.yml
@@ -1960,10 +1961,98 @@ releases:
     release_date: '2027-01-01'
   0.8.0:
     changes:
+      breaking_changes:
+        - All - if you upgrade from before 0.6.0, the guides of 0.5.0 and 0.6.0 have
+          steps that must precede the next start of Felix or kube-proxy.
+        - Change windows - a rollback does not kill a program of a release before
+          0.3.0 that holds the node's lock. End it yourself. A rollback snapshot before
+          format 3 leaves the tables ``calico`` as they are. One before format 4 has
+          no record of single entries, so after its rollback only the rules and the
+          last-applied configuration count.
+        - Diagnosis - an archive of ``collect`` from before 0.7.0 does not tell whether
+          a node has a follower.
+        - Follow - a follower before 0.7.0 shares no objects with a plan, which then
+          warns and uses the controller's objects. Run ``metal.nodenet.follow`` first.
+      bugfixes:
+        - Change windows - ``rollback`` no longer reports a refused run of the role
+          after a later one has succeeded.
+        - Change windows - a new pool together with a filter for the only uplink is
+          no loss, and neither is blocking the range of a pool for load balancers.
+          A blocked range without cluster IPs gets a warning about other hosts in
+          it.
+        - Change windows - a plan finds its snapshot after its directory has moved,
+          and may have a byte order mark.
+        - Change windows - a plan that shows the move of a floating IP no longer permits
+          its loss. A run that leaves one on no node says so.
+        - Change windows - a preview compares each Gateway alone, and leaves out the
+          routes of a service mesh.
+        - Change windows - an effect stands below the edit that causes it, also beside
+          drift and other edits.
+        - Follow - an error of a Calico module no longer affects Services. Health
+          checks count the endpoints of each family.
+        - Follow - an export no longer replaces the objects of a follower that is
+          stopped or outdated. Objects that ``apply`` has read from the API still
+          do.
+        - Follow - an upgrade restarts the follower once, a refused token fails the
+          role, and an audit reports a follower that keeps crashing while it loads.
+        - Follow - the follower lists again after a restore of etcd, repairs the rules
+          as soon as it is up to date, and changes its watches with the options.
+        - Input - a malformed annotation ``floatingIPs`` affects only its pod, and
+          a port of an EndpointSlice that is out of range only its Service. Warnings
+          no longer depend on the number of files.
+        - Modules - ``calico_masq`` deletes unanswered UDP flows that began without
+          masquerading.
+        - Modules - ``nftablesMarkMask`` counts with ``Auto`` from Calico 3.32.4 on.
+        - Molecule - finds the repository's filter plugins, tests hosts of another
+          subnet, and keeps the check of a load balancer whose clients are in a blocked
+          range.
+        - Molecule - the CI jobs pass on the variables that select the image, and
+          run in a merge queue. GitHub no longer cancels a waiting job ``plan``. To
+          get this, move the old CI files away, and run ``molecule_init`` again.
+        - Roles - ``nodenet_plan`` pins the role unless only the inventory sets it,
+          and a run does not replace its own plan.
+        - Roles - one ``ansible-playbook`` saves one review for all its plays and
+          roles, and prints one pin. A refusal names what the run has already written.
+        - Roles - variables of the user that begin with ``node_`` keep their types.
       minor_changes:
+        - Change windows - ``node_expect`` lists connections that must work, or must
+          not. The role, ``plan`` and ``apply`` refuse a run that breaks one, and
+          Molecule sends them as real packets. ``plan.json`` has format 8.
+        - Change windows - a node whose rules are removed is one item with one exact
+          name. An option with another value on each host is one item, too. Drift
+          shows the rules that were made by hand.
+        - Change windows - a refusal refers to the red items, and prints the acceptance
+          together with the pin.
+        - Change windows - a review compares the traffic of all modules once. If several
+          change, the result ``traffic`` of each has its part of the joint effect.
+        - Change windows - the review of a role also writes a JUnit file.
+        - Follow - ``apply`` beside a running kube-proxy stores options that lead
+          to its rules, also while pods move, and the follower begins when kube-proxy
+          ends. Stop kube-proxy last.
+        - General - the manual begins with a guide of five pages, with recipes. Special
+          cases are in its reference.
+        - Input - kube-proxy's configuration is also read from a ``KubeProxyConfiguration``,
+          and from any key of its ConfigMap. Pools of an Installation and floating
+          IPs of a workload that give no rules get a warning.
+        - Modules - a warning names a saved firewall that has a copy of the rules.
         - Modules - check mode describes the changes of IPv6 endpoints with less CPU
           time. The texts are the same.
-      release_summary: Reviews of dual-stack nodes need less CPU time.
+        - Molecule - ``molecule_init`` takes the inventory from ``ansible.cfg``. ``nodenet_inventories``
+          writes one scenario for each.
+        - Molecule - the settings ``playbook``, ``tags`` and ``skip_tags`` let converge
+          run your own playbook.
+        - Roles - runs warn if pods are in no pool, a floating IP leads to a pod of
+          another node, ``nodeport_addresses`` match no address, or pods need ``detect_local``
+          for a load balancer. Molecule fails for the first three.
+      release_summary: Operators say which connections must work, and each review
+        and Molecule check them. One command has one review, and a followed node keeps
+        its newest endpoints. Reviews need less CPU time.
     fragments:
       - 0.8.0.yml
+      - causes.yml
+      - expectations.yml
+      - follower-faults.yml
+      - guide.yml
+      - pins.yml
+      - surroundings.yml
     release_date: '2027-01-01'

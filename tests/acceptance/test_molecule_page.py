@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A new repository follows docs/molecule.md, with the collection from its archive. ``make acceptance`` runs this."""
+"""A new repository follows the guide to Molecule, with the collection's archive. ``make acceptance`` runs this."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import pytest
 from support.ci_jobs import Job
 from support.user_repository import TOP, Production, exported_items, write_files
 
-PAGE = (TOP / "docs/molecule.md").read_text()
+PAGE = "".join((TOP / name).read_text() for name in ("docs/molecule.md", "docs/guide/molecule.md"))
 #: Prints the rules in the containers of the scenario.
 ALL_RULES = """label=metal.nodenet=$(printf %s "$(pwd -P)/molecule/nodenet" | sha256sum | cut -c1-8)
 for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name" rules.py print; done"""
@@ -98,10 +98,10 @@ def shell(tmp_path):
 @pytest.mark.timeout(1500)
 def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
     repository = tmp_path / "repository"
-    (setup, test, retry, destroy), (variable,), (failure,) = blocks("sh"), blocks("yaml"), blocks("")[-1:]
+    (install, setup, test, retry, destroy), (variable,), (failure,) = blocks("sh"), blocks("yaml"), blocks("")[-1:]
     with Production() as production:
         write_files(repository, inventory(production))
-        shell(setup)
+        shell(f"{install}kubectl get >cluster.json\n{setup}")
         shell(FOR_CI)
         # Packagers may leave out all other files.
         shell('cd "$ANSIBLE_COLLECTIONS_PATH/ansible_collections/metal/nodenet"\n'

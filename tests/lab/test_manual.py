@@ -44,14 +44,13 @@ def run_page(lab, name):
     return [run.ok().stdout for run in commands_of(lab, name)]
 
 
-def test_the_installation_and_the_task_of_the_readme(lab):
+def test_the_installation_and_the_export_of_the_readme(lab):
     output = lab.exec("ctl", "env", "-C", str(readme.TOP), "ANSIBLE_COLLECTIONS_PATH=/run/readme", *readme.INSTALL)
     assert "installed successfully" in output
-    task = re.search(r"```yaml\n([^`]*# (kubectl .*)[^`]*)", (readme.TOP / "README.md").read_text(encoding="utf-8"))
-    lab.exec("ctl", "bash", "-c", task[2])
-    [play] = yaml.safe_load(task[1])
-    lab.ctl.write("rules.yml", yaml.safe_dump([play]))
-    assert lab.exec("ctl", "bash", "-c", line_of("README.md", "rules.yml --user")).count(" changed=0 ") == 3
+    lab.exec("ctl", "bash", "-c", line_of("README.md", "kubectl get"))
+    task = {"metal.nodenet.kube_nat_chains": {"cluster": "cluster.json", "node_name": "{{ inventory_hostname }}"}}
+    lab.ctl.write("rules.yml", yaml.safe_dump([{"hosts": "nodes", "become": True, "tasks": [task]}]))
+    assert lab.playbook("rules.yml", "--check", "--diff").ok().stdout.count(" changed=0 ") == 3
     assert "3 nodes: " in lab.exec("ctl", "bash", "-c", line_of("README.md", "metal.nodenet.plan --user"))
 
 

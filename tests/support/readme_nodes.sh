@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 # The nodes and the export of the README's example. The nodes are network namespaces.
-for number in 1 2; do
+for number in 1 2 3; do
   ip netns add "node$number"
   ip -n "node$number" link set lo up
   ip -n "node$number" link add eth0 up type veth peer name peer
@@ -14,29 +14,43 @@ for number in 1 2; do
 done
 # The README begins in a checkout, and writes this file before its example.
 touch cluster.nodenet.yml
-# These variables stand for SSH, so they apply only with the user of the README.
-ansible-playbook() {
-  [[ " $* " == *" --user admin "* ]] && command ansible-playbook "$@" -i ~/simulated.yml
-}
+# These variables stand for SSH and for the host names.
+ansible-playbook() { command ansible-playbook "$@" -i ~/simulated.yml; }
+ansible() { command ansible "$@" -i ~/simulated.yml; }
+export ANSIBLE_GATHERING=explicit
 printf 'all:\n  vars:\n' >~/simulated.yml
 sed 's/^/    /' >>~/simulated.yml <<'END'
 ansible_connection: metal.nodenet.netns
 ansible_python_interpreter: "{{ ansible_playbook_python }}"
 ansible_become: false
 ansible_pipelining: true
+node_name: "{{ inventory_hostname }}"
 node_state_dir: "/run/nodenet-{{ inventory_hostname }}"
 node_prerequisites: false
 node_families: [ipv4]
 persistence_units: never
 END
-kubectl() { cat ~/cluster.json; }
-cat >~/cluster.json <<'END'
-{"apiVersion": "v1", "kind": "List", "items": [
- {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node1"}, "spec": {"podCIDR": "10.244.1.0/24"}},
- {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node2"}, "spec": {"podCIDR": "10.244.2.0/24"}},
- {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"},
-  "spec": {"clusterIP": "10.96.0.80", "ports": [{"name": "http", "port": 80}]}},
- {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
-  "metadata": {"name": "web", "labels": {"kubernetes.io/service-name": "web"}},
-  "ports": [{"name": "http", "port": 8080}], "endpoints": [{"addresses": ["10.244.1.11"]}]}]}
+# The cluster has one file for each Node and Service.
+mkdir ~/cluster
+kubectl() {
+  if [ "$1" = delete ]; then rm ~/cluster/"$3"; else cat ~/cluster/*; fi
+}
+add_node() {
+  cat >~/cluster/"node$1" <<END
+{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node$1"}, "spec": {"podCIDR": "10.244.$1.0/24"}}
 END
+}
+add_service() {
+  cat >~/cluster/"$2" <<END
+{"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "$1", "name": "$2"},
+ "spec": {"clusterIP": "10.96.0.$3", "ports": [{"name": "http", "port": 80}]}}
+{"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+ "metadata": {"namespace": "$1", "name": "$2", "labels": {"kubernetes.io/service-name": "$2"}},
+ "ports": [{"name": "http", "port": 8080}], "endpoints": [{"addresses": ["10.244.1.$3"]}]}
+END
+}
+add_node 1
+add_node 2
+add_service kube-system kube-dns 53
+add_service default web 80
+add_service default old 81

@@ -31,7 +31,7 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/unit/felix/*  tests/unit/kube_proxy/*  tests/unit/netfilter/*  tests/unit/connection/*
         tests/unit/support/*  tests/unit/test_localnet.py  tests/unit/test_option_table.py
         tests/unit/plugin_utils/test_packages.py  tests/fuzz/test_objects.py  tests/fuzz/test_real_tools.py
-        tests/fuzz/test_saves.py  docs/writing-rules.md  docs/review.md
+        tests/fuzz/test_saves.py  docs/writing-rules.md  docs/guide/*
     """),
     (("change",), """
         plugins/plugin_utils/change/*  plugins/module_utils/agent/commit_confirm/*  plugins/*/change_step.py

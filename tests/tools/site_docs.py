@@ -21,7 +21,7 @@ TOP = Path(__file__).resolve().parents[2]
 #: The path in the site for each page of the checkout that is outside of docs/.
 OUTSIDE = {"CONTRIBUTING.md": "CONTRIBUTING.md", "CHANGELOG.md": "CHANGELOG.md", "molecule/README.md": "scenarios.md",
            "ARCHITECTURE.md": "architecture.md", "DESIGN-NOTES.md": "design-notes.md",
-           "MAINTAINING.md": "maintaining.md",
+           "MAINTAINING.md": "maintaining.md", "README.md": "overview.md",
            **{path.relative_to(TOP).as_posix(): path.relative_to(TOP).as_posix()
               for path in sorted(TOP.glob("roles/*/README.md"))}}
 #: The present place of each former page of the site, and of each of its sections that is now on another page.
@@ -43,7 +43,15 @@ MOVED = {
     "objects.md": "writing-rules.md#objects-of-the-cluster",
     "objects.md#calicos-api-groups": "controller.md#calicos-api-groups",
     "outages.md": "explain.md#three-outages",
-    "recipes.md": "review.md#daily-jobs",
+    "recipes.md": "guide/recipes.md",
+    "review.md": "guide/review.md",
+    "review.md#daily-jobs": "guide/recipes.md",
+    "review.md#remove-the-rules": "guide/recipes.md#remove-all-rules",
+    **{f"review.md#{name}": f"guide/recipes.md#{name}"
+       for name in ("move-a-floating-ip", "add-a-pool", "block-a-range")},
+    **{f"review.md#{name}": f"variables.md#{name}" for name in (
+        "which-variable-wins", "empty-null-and-undefined", "entries-from-several-groups", "misspelled-variables",
+        "one-inventory-for-siteyml-and-the-playbooks")},
     "reports.md": "ci.md#report-formats",
     "rollback.md": "runbook.md#roll-back-or-remove",
     "rollback.md#rollback": "runbook.md#roll-back-or-remove",

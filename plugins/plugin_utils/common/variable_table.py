@@ -184,7 +184,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
         pin=Pin.MORE_ENTRIES, choices=REFUSABLE),
     "nodenet_accept": _setting("list", "plan apply remove", {
         "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
-                "shop/old-web, 198.51.100.10 or HelmRelease/*. It adds to node_accept. See docs/review.md",
+                "shop/old-web, 198.51.100.10 or HelmRelease/*, or the exact names that a refusal prints. It adds to "
+                "node_accept. See docs/plans.md",
         "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
         protects=False, harmless=_ACCEPTS_SHOWN),
     "nodenet_serial": _setting("list", "apply remove ipvs_cleanup", {

@@ -202,5 +202,6 @@ argument_specs:
       node_verify: *node_verify
       node_diff_limit: *node_diff_limit
       node_refuse: *node_refuse
+      node_accept: *node_accept
       node_guard: *node_guard
       node_expect_plans: *node_expect_plans

@@ -19,7 +19,6 @@ from support.preloading import node_environment
 
 PAGES = [
     "preview.md",
-    "review.md",
     "tutorial.md",
 ]
 
@@ -39,9 +38,11 @@ def test_the_page_runs_as_written(name, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_the_review_of_the_readme_runs_as_written(tmp_path):
-    page = f"<!-- setup: . {TOP}/tests/support/readme_nodes.sh -->\n{(TOP / 'README.md').read_text(encoding='utf-8')}"
-    assert [printed for _block, printed in wrong_outputs(page, tmp_path)] == []
+def test_the_guide_runs_as_written(tmp_path):
+    names = ["README.md", *(f"docs/guide/{name}.md" for name in ("modules", "role", "review", "recipes"))]
+    pages = "".join((TOP / name).read_text(encoding="utf-8") for name in names)
+    wrong = wrong_outputs(f"<!-- setup: . {TOP}/tests/support/readme_nodes.sh -->\n{pages}", tmp_path)
+    assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
 @pytest.mark.slow

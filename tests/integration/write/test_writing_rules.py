@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The playbooks of docs/writing-rules.md and docs/review.md run as written, and packets do what the pages say."""
+"""The playbooks of the manual's pages about modules run as written, and packets do what the pages say."""
 
 from __future__ import annotations
 
@@ -15,9 +15,15 @@ from support.traffic import REFUSED, Reply, replying_server, request, run_server
 
 pytestmark = pytest.mark.slow
 
-_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("writing-rules.md", "review.md"))
+_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("guide/modules.md", "writing-rules.md"))
 _BLOCKS = re.findall(r"```yaml\n(- .*?)```", _PAGES, re.DOTALL)
-INLINE, FROM_FILE, SINGLE, ROLE, REMOVE = (yaml.safe_load(block)[0] for block in _BLOCKS)
+INLINE, FROM_FILE, SINGLE = (yaml.safe_load(block)[0] for block in _BLOCKS)
+ROLE = {"hosts": "nodes", "roles": [{"role": "metal.nodenet.node", "vars": {
+    "node_cluster": "cluster.json", "node_name": "node1", "node_calico_nat": True,
+    "kube_nat_detect_local": {"mode": "node_cidr"}, "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"],
+    "calico_nat_floating_ip_mappings": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]}}]}
+REMOVE = {"hosts": "nodes", "tasks": [{"include_role": {"name": "metal.nodenet.node", "tasks_from": "remove"},
+                                       "vars": {"node_calico_nat": True}}]}
 
 
 @pytest.fixture

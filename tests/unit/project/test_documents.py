@@ -175,8 +175,12 @@ def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:
     assert all(rule["verbs"] == ["list", "watch"] for rule in role["rules"])
 
 
-def test_the_diff_in_the_readme_is_what_an_audit_of_the_demo_cluster_prints() -> None:
-    shown = _text(_TOP / "README.md").partition("```diff\n")[2].partition("```")[0].splitlines()
+def test_the_guide_is_short() -> None:
+    assert sum(len(_text(path).split()) for path in (_TOP / "README.md", *_TOP.glob("docs/guide/*.md"))) <= 6000
+
+
+def test_the_diff_in_the_guide_is_what_an_audit_of_the_demo_cluster_prints() -> None:
+    shown = _text(_TOP / "docs/guide/review.md").partition("```diff\n")[2].partition("```")[0].splitlines()
     rules = [(line[0], line[1:]) for line in shown if line[1:].startswith("-A ")]
     rendered = _rendered("cluster.yml")
     assert {sign for sign, _rule in rules} >= {"-", "+"}
