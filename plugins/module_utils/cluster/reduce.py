@@ -14,10 +14,11 @@ from typing import Any
 from ..messages import short_repr
 from ..stored.formats import CLUSTER_SNAPSHOT
 from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS, PROXY_CONFIG_KEY
-from .lenient import mapping_in
+from .lenient import mapping_in, mappings_among
 
 PROXY_CONFIG_KIND = "KubeProxyConfiguration"
 _names_kind = re.compile(rf"""kind["']?\s*:\s*["']?{PROXY_CONFIG_KIND}""").search
+_OF_SERVER = ("uid", "resourceVersion")
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6
 #: The tenth byte of a gzip file names the operating system. Python's choice depends on its version and platform, but
@@ -47,7 +48,17 @@ def reduce_item(item: dict[str, Any]) -> dict[str, Any] | None:
         return None
     if item["kind"] == "ConfigMap" and (text := proxy_config_text(item)) is not None:
         item = {**item, "data": {PROXY_CONFIG_KEY: text}}
+    if item["kind"] == "EndpointSlice" and any(is_unchecked_port(item, port)
+                                               for port in mappings_among(item.get("ports"))):
+        fields = {**fields, "metadata": {**fields["metadata"], **dict.fromkeys(_OF_SERVER, True)}}
     return {key: keep_fields(item[key], part) for key, part in fields.items() if key in item}
+
+
+def is_unchecked_port(endpoint_slice: Any, port: Any) -> bool:
+    """Return whether an API server has stored a port number that is out of range. It does not check these."""
+    number = port.get("port")
+    return isinstance(number, int) and not 0 <= number <= 0xFFFF and any(
+        key in mapping_in(endpoint_slice, "metadata") for key in _OF_SERVER)
 
 
 def compress_items(items: list[Any]) -> bytes:

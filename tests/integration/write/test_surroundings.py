@@ -74,6 +74,7 @@ def test_no_service_of_a_tenant_stops_the_others(nft_node, mode):
     slices = [endpoint_slice("010.244.1.7", "10.244.1.7", name=long, service_name=long, namespace=long, port_name=long),
               endpoint_slice("10.244.1.8", name="a.b", service_name="No_Service.1"),
               *(endpoint_slice("10.244.1.8", name=f"b{port}", service_name="b", port=port) for port in (-1, 70000))]
+    slices = reduce_objects([{**item, "metadata": {**item["metadata"], "uid": "1"}} for item in slices])
     result = nft_node.module(mode=mode, services=[service(), *services], endpoint_slices=[WEB[2], *slices])
     assert not result.get("failed"), result["msg"]
     assert "70000 is ignored" in str(result["warnings"])

@@ -88,7 +88,7 @@ def test_skipped_files_and_mistyped_kinds_are_named(tmp_path):
     items, warnings = load(pack_files(tmp_path / "c", {
         "a.json": json.dumps(service()), "b.yml.bak": "kind: Service", "version.json": "{}",
         "c.yml": yaml.safe_dump({**service("c"), "kind": "service"}), "node1.iptables-save": SAVE,
-        "d.yml": yaml.safe_dump({**service("d"), "kind": "Endpoints"}),
+        "d.yml": yaml.safe_dump({**service("d"), "kind": "Secret"}),
         "discovery.json": json.dumps([{"groupVersion": "v1", "resources": [{"kind": "Node"}]}])}))
     assert items == [service()]
     assert re.findall(r"c/([\w.]+)", warnings) == ["c.yml", "b.yml.bak", "d.yml", "discovery.json", "version.json"]

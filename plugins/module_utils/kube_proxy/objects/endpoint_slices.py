@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ...cluster.kept_fields import SERVICE_LABEL
+from ...cluster.reduce import is_unchecked_port
 from ...netfilter.model import IPV4, IPV6
 from ..versions import ProxyVersion
 from .fields import ProxyObject
@@ -83,8 +84,7 @@ def _ports(item: ProxyObject) -> list[tuple[str, str, int]]:
     for index, raw in enumerate(item.mappings(item.raw, "ports", "ports")):
         field = f"ports[{index}]"
         protocol = item.protocol(raw, f"{field}.protocol")
-        if isinstance(raw.get("port"), int) and not 0 <= raw["port"] <= 0xFFFF:
-            # The API server does not check this number.
+        if is_unchecked_port(item.raw, raw):
             item.warn(f"{field}.port", raw["port"], "is ignored, because it is not an integer from 1 to 65535")
             continue
         port = item.port(raw, "port", f"{field}.port")
