@@ -20,6 +20,7 @@ from ..common.cluster.reduce import ReducedFile
 from ..common.cluster.snapshot import SnapshotFolder
 from ..common.node.rule_request import reduced_cluster
 from ..common.report.values import first_of
+from ..common.selection.running_playbook import running_playbook
 from ..common.templating import evaluate
 from .decision import NodePlan
 from .pins import note_pins
@@ -39,6 +40,8 @@ def remove_last_review(role: RoleSteps) -> None:
 
 def _pinned_plans(role: RoleSteps) -> Iterator[str]:
     values = [use.value("nodenet_plan") for use in role_uses()]
+    if playbook := running_playbook():
+        values += [play.vars.get("nodenet_plan") for play in playbook.plays]
     if not role.variables.raw.get("ansible_check_mode"):
         # The playbook may go on with apply, which the inventory pins.
         values.append(role.variables.raw.get("nodenet_plan"))

@@ -104,7 +104,9 @@ def test_only_a_plan_of_the_inventory_alone_does_not_pin(site):
     site.export(without=["shop/cart"])
     for of_inventory, plays in ((pin, [play("node1", vars=pin)]),
                                 (pin, [play("node1", pre_tasks=[{"ansible.builtin.set_fact": pin}])]),
-                                ({}, [play("node1", (), tasks=[REVIEW]), play("node1", vars=pin)])):
+                                ({}, [play("node1", (), tasks=[REVIEW]), play("node1", vars=pin)]),
+                                ({}, [play("node1", (), tasks=[REVIEW]),
+                                      {"import_playbook": "metal.nodenet.apply", "vars": pin}])):
         site.set(**of_inventory)
         site.fleet.write("site.yml", plays)
         assert site.is_refused("The input has changed since the plan")
