@@ -38,17 +38,6 @@ options:
         compressed with gzip.
     type: bool
     default: false
-  cluster_read_at:
-    description:
-      - When the playbook has read O(cluster) from the API, in seconds since 1970. Only then can its objects replace
-        those of a nodenet-follow that is stopped or outdated.
-      - The collection's playbooks set this option. Do not set it in a task.
-    type: float
-  expect_followed:
-    description:
-      - Whether the reviewed changes had the objects of nodenet-follow. With another source, nothing is written.
-      - The collection's roles and playbooks set this option. Do not set it in a task.
-    type: bool
   cluster_sha256:
     description:
       - SHA-256 checksum of the file O(cluster) on the node. The module fails if the file has another checksum.

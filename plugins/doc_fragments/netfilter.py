@@ -129,6 +129,17 @@ options:
         RV(not_compared) if their file is missing.
       - The file name is the default for the option C(node_name).
     type: path
+  cluster_read_at:
+    description:
+      - When the playbook has read the cluster from the API, in seconds since 1970. Only then can its objects replace
+        those of a nodenet-follow that is stopped or outdated.
+      - The collection's playbooks set this option. Do not set it in a task.
+    type: float
+  expect_followed:
+    description:
+      - Whether the reviewed changes had the objects of nodenet-follow. With another source, nothing is written.
+      - The collection's roles and playbooks set this option. Do not set it in a task.
+    type: bool
   blanks:
     description:
       - The places in the task or in the variables of a role that have null or an empty text.

@@ -39,6 +39,9 @@ class RunOptions(OptionTable):
     expect_plan: str | None = option("str")
     refuse: Sequence[str] = option("list", [], elements="str", choices=REFUSABLE)
     saves: str | None = option("path")
+    #: For a followed node: when the run has read ``cluster`` from the API, and the source that its verdict has judged.
+    cluster_read_at: float | None = option("float")
+    expect_followed: bool | None = option("bool")
     #: See ``blanks.py``.
     blanks: Sequence[Mapping[str, Any]] | None = option("list", elements="dict")
 
@@ -74,9 +77,6 @@ class ModuleOptions(RunOptions):
     cluster: str | None = option("list", elements="path")
     remote_src: bool = option("bool", False)
     cluster_sha256: str | None = option("str")
-    #: For a followed node: when the run has read ``cluster`` from the API, and the source that its verdict has judged.
-    cluster_read_at: float | None = option("float")
-    expect_followed: bool | None = option("bool")
     node_name: str | None = option("str")
     node_candidates: Sequence[str] | None = option("list", elements="str")
     #: Only some modules have these three as options.

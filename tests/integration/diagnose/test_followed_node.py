@@ -157,6 +157,7 @@ def test_an_archive_and_explain_know_the_follower(agent, api, no_grace, tmp_path
 
 @pytest.mark.slow
 def test_a_follower_that_keeps_crashing_while_it_loads_is_a_warning(agent, api, no_grace):
+    write_options(agent, agent.folder.parent / "pki", healthz_bind_address="0.0.0.0:10256")
     # With this lock, the server answers nothing.
     with api.changed:
         for starts in (1, 2, 3):
