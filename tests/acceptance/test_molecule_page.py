@@ -35,7 +35,8 @@ OWN_PLAYBOOK = {
                   "roles": ["metal.nodenet.node", {"role": "firewall", "tags": ["firewall"]}]}],
     "ansible.cfg": "[defaults]\nroles_path = own\nfilter_plugins = own/filters\n",
     "own/filters/ports.py": "class FilterModule:\n    def filters(self):\n        return {'port': {'logs': 514}.get}\n",
-    "own/firewall/tasks/main.yml": [{"command": "iptables -I FORWARD -p udp --dport {{ 'logs' | port }} -j DROP"}],
+    "own/firewall/tasks/main.yml": [{"command": "iptables -I FORWARD -d 10.50.0.10 -p udp --dport {{ 'logs' | port }} "
+                                                "-j DROP"}],
     "molecule/nodenet/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "playbook": "site.yml",
                                       "tags": ["nodenet", "firewall"]}}
 
