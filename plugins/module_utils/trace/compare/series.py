@@ -73,8 +73,8 @@ class Series:
                 self._last_found = first
                 yield self._steps[first], change._replace(who=who, before=old, after=new)
             return
-        guesses = (self._last_found, self._last_found + 1, (first + last) // 2)
-        middle = next(position for position in guesses if first < position < last)
+        guesses = (self._last_found, self._last_found + 1)
+        middle = next((position for position in guesses if first < position < last), (first + last) // 2)
         yield from self._between(change, ends, first, middle)
         yield from self._between(change, ends, middle, last)
 

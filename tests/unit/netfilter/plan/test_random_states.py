@@ -117,9 +117,9 @@ def _is_ours(rule: str, after: Table) -> bool:
     return name in JUMP_TARGETS or (our_name(name) and name not in after.chains)
 
 
-@pytest.mark.slow
 # --- the states between the steps of the plan ---
 
+@pytest.mark.slow
 @MANY
 @given(cases())
 def test_packets_see_either_the_old_or_the_new_rules_of_a_table(case: Case) -> None:
