@@ -73,7 +73,7 @@ def test_molecule_expects_and_applies_the_composed_lists(fleet):
     assert (variables[MAPPINGS], variables[CIDRS]) == ([MAIL, WEB], ["203.0.113.0/25", "203.0.113.128/25"])
     # The command of converge, with a network namespace in place of a container.
     command = isolated_playbook("", read_settings(fleet.folder / "settings.yml", fleet.folder), fleet.folder, {}, {})
-    fleet.playbook("apply", command[-2], nodenet_hosts="nodes").ok()
+    fleet.playbook("apply", command[-2], nodenet_hosts="nodes", molecule_connection="metal.nodenet.netns").ok()
     assert not fleet.role("node").ok().changed()
 
 
