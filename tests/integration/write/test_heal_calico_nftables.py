@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import time
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, calico_masq, floating_ip
@@ -119,6 +120,8 @@ def test_floating_ips_follow_their_pods(agent):
 
             agent.node.exec("nft", "insert rule ip calico nat-cali-fip-dnat return")
             program.wait(lambda: blocks(agent.node) == followed)
+            # The update may still be reading what it has written.
+            program.wait_for_update(time.time())
             agent.node.exec("nft", "flush ruleset")
             program.wait(lambda: blocks(agent.node).get(DNAT) == followed[DNAT])
             assert "NOT updated" not in program.log
