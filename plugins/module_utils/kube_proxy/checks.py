@@ -43,8 +43,12 @@ def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoin
 def unreachable_frontends(ports: Mapping[str, Sequence[ServicePort]], options: ProxyOptions) -> Iterator[str]:
     """Yield a warning for each option that keeps clients from frontends. ``ports``: the service ports by family."""
     for family, of_family in ports.items():
-        yield from _closed_node_ports(family, options)
-        knows_pods = options.interface or any(parse_network(cidr).family == family for cidr in options.cidrs)
+        try:
+            yield from _closed_node_ports(family, options)
+            knows_pods = options.interface or any(parse_network(cidr).family == family for cidr in options.cidrs)
+        except ValueError:
+            # The computation of the rules fails for an invalid network, and names its option.
+            return
         local = sorted({_service(port) for port in of_family if port.external_policy_local and port.load_balancer_vips})
         if local and not knows_pods:
             yield (f"detect_local: no {family} network of pods is set, so pods reach the load balancer of "
