@@ -53,15 +53,14 @@ def failed_step(scenario: str, checkout: Path) -> str | None:
     return next((step for step in STEPS if molecule(step, scenario, checkout) != 0), None)
 
 
-def failed_test(files: list[str], checkout: Path) -> str | None:
-    """Run the tests in these files, the fast ones first, and return the first one that fails, or None."""
-    for marker in ("not slow", "slow"):
-        code = run(["pytest", "-q", "-x", "-m", marker, *files], checkout)
-        if code == 1:
-            return re.findall(r"^(?:FAILED|ERROR) (\S+)", log(checkout).read_text(), re.MULTILINE)[0]
-        # 5: no test has the marker.
-        if code not in (0, 5):
-            sys.exit(f"{log(checkout).read_text()[-20_000:]}\npytest could not run {' '.join(files)}")
+def failed_test(mutations: list[Mutation], checkout: Path) -> str | None:
+    """Run the tests of these faults, and return the first one that fails, or None."""
+    tests = sorted({f"{mutation['tests']}::{mutation['test']}" for mutation in mutations})
+    code = run(["pytest", "-q", "-x", *tests], checkout)
+    if code == 1:
+        return re.findall(r"^(?:FAILED|ERROR) (\S+)", log(checkout).read_text(), re.MULTILINE)[0]
+    if code != 0:
+        sys.exit(f"{log(checkout).read_text()[-20_000:]}\npytest could not run {' '.join(tests)}")
     return None
 
 
@@ -71,7 +70,7 @@ def try_mutation(mutation: Mutation, checkout: Path) -> bool:
     started = time.monotonic()
     file.write_text(text.replace(mutation["old"], mutation["new"]))
     try:
-        step = failed_test([mutation["tests"]], checkout) if scenario == TESTS else failed_step(scenario, checkout)
+        step = failed_test([mutation], checkout) if scenario == TESTS else failed_step(scenario, checkout)
     finally:
         file.write_text(text)
     print(f"| {mutation['what']} | {scenario} | {step or 'NOT DETECTED'} | {time.monotonic() - started:.0f} |",
@@ -91,8 +90,7 @@ def fails_without_mutation(step: str | None, scenario: str, checkout: Path) -> b
 
 def try_scenario(scenario: str, mutations: list[Mutation], checkout: Path) -> bool:
     if scenario == TESTS:
-        files = sorted({mutation["tests"] for mutation in mutations})
-        if fails_without_mutation(failed_test(files, checkout), scenario, checkout):
+        if fails_without_mutation(failed_test(mutations, checkout), scenario, checkout):
             return False
         results = [try_mutation(mutation, checkout) for mutation in mutations]
         return all(results)
@@ -133,6 +131,8 @@ def main() -> None:
                                  for mutation in yaml.safe_load((TOP / "molecule/mutations.yml").read_text())]
     problems = [f"{mutation['what']}: the old text must occur once in {mutation['file']}"
                 for mutation in mutations if outdated(mutation)]
+    problems += [f"{mutation['what']}: {mutation['tests']} has no {mutation['test']}" for mutation in mutations
+                 if "tests" in mutation and f"def {mutation['test']}(" not in (TOP / mutation["tests"]).read_text()]
     if problems or arguments.check:
         sys.exit("\n".join(problems) or 0)
     if arguments.words:
