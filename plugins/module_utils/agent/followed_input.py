@@ -23,7 +23,7 @@ from ..reconcile.states import ModuleOptions
 from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, FOLLOW_UNSAVED, has_run, is_running, read_runtime_file
 from ..state_dir import FOLLOW, StateDir
 from .commit_confirm.guard import configurations_in_force
-from .follow.followed import FollowedObjects, objects_for
+from .follow.followed import FollowedObjects, has_unsaved_objects, objects_for
 from .follow.resources import follows_cluster, needed_resources
 from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
 from .installed_agent import agent_path, check_agent, reads_current_formats
@@ -49,8 +49,10 @@ class FollowedInput(NamedTuple):
     objects: dict[str, list[Any]] | None = None
     #: What the run does because the follower has no current objects.
     warning: str = ""
-    #: Why the run must change no rules: they can be newer than all objects that it can get.
+    #: For objects from the node's disk: the error if the rules can be newer than these.
     refusal: str = ""
+    #: Whether the follower has recorded that they can. Otherwise only the rules can show it.
+    is_unsaved: bool = False
 
     def merged(self, task: ModuleOptions, warnings: list[str]) -> Sequence[Any] | None:
         """Return the objects in the task's cluster file, with the follower's in place of those of the same kinds."""
@@ -138,13 +140,14 @@ def _newest_objects(state_dir: StateDir, present: Configuration, answer: Followe
     if answer.objects is not None and answer.source in ("", present.source):
         return FollowedInput(answer.objects, warning)
     objects = objects_for(present, saved.read([present]))
-    if present.source in unsaved.get("sources", ()):
-        return FollowedInput(objects or {}, warning, f"{problem}, and the rules can be newer than its saved objects. "
-                                                     f"So this run does not change them. {_HOW_TO_UPDATE}")
+    refusal = (f"{problem}, and the rules can be newer than its saved objects. So this run does not change them. "
+               f"{_HOW_TO_UPDATE}")
+    if has_unsaved_objects(present):
+        return FollowedInput(objects or {}, warning, refusal, is_unsaved=True)
     if objects is None and not saved.changed_at():
         # The follower has never written, so the rules have the objects of an earlier run.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
-    return FollowedInput(objects or _stored_objects(present), warning)
+    return FollowedInput(objects or _stored_objects(present), warning, refusal)
 
 
 def _stored_objects(present: Configuration) -> dict[str, list[Any]]:

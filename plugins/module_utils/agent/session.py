@@ -46,7 +46,7 @@ from .lock import locked
 from .lost_values import BlankJudge
 from .option_changes import given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
-from .taken_over import options_before
+from .taken_over import has_other_objects, options_before
 
 
 def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
@@ -89,7 +89,7 @@ class _Session:
                  state_dir: StateDir, context: RunContext, followed: FollowedInput) -> None:
         self._stored = last_configuration(state_dir, module.name, task.guard is not None)
         warnings = [followed.warning] if followed.warning else []
-        self._follower_warning, self._follower_refusal = followed.warning, followed.refusal
+        self._followed = followed
         #: None unless the run has the objects of the follower.
         self._followed_objects = followed.merged(task, warnings)
         context.warnings += warnings
@@ -171,8 +171,7 @@ class _Session:
             return False
         if not any(program.is_process for program in dataplane.other_programs()):
             return False
-        detection = replace(self._detection, objects=self._detection.objects or self._followed_objects)
-        if any(plans) and review(detection, self._context, plans)["changes"]:
+        if any(plans) and review(self._followed_detection(), self._context, plans)["changes"]:
             return False
         if self._is_guarded and self._stored.params is None:
             self._options_before = {}
@@ -194,19 +193,22 @@ class _Session:
         return self._module.build(self._params, objects, self._context)
 
     def _check_plans(self, plans: Sequence[DataplanePlan]) -> None:
-        if self._follower_refusal and any(plans):
-            raise StateError(self._follower_refusal)
+        if self._followed.refusal and any(plans) and (self._followed.is_unsaved or has_other_objects(
+                self._module, self._followed_detection(), self._context, self._stored)):
+            raise StateError(self._followed.refusal)
         if self._plan_check:
             self._plan_check(plans)
         is_handover = self._is_guarded and self._followed_objects is not None and self._stored.params is None
         if is_handover and not self._options.check_mode:
-            detection = replace(self._detection, objects=self._detection.objects or self._followed_objects)
-            self._options_before = options_before(self._module, detection, self._context, plans)
+            self._options_before = options_before(self._module, self._followed_detection(), self._context, plans)
+
+    def _followed_detection(self) -> Detection[ModuleOptions]:
+        return replace(self._detection, objects=self._detection.objects or self._followed_objects)
 
     def _before_write(self) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
         if not self._context.may_write:
-            raise WriteNeeded(self._follower_warning)
+            raise WriteNeeded(self._followed.warning)
         if self._task.expect_followed not in (None, self._followed_objects is not None):
             judged = "nodenet-follow" if self._task.expect_followed else "the controller"
             raise StateError(f"the changes were judged with the objects of {judged}, which the run would no longer "
@@ -252,7 +254,7 @@ class _Session:
         if options.state == "present":
             kept = self._module.kept(self._params, result.plans[0]) if result.plans else None
             self._configuration = self._configuration._replace(kept=kept, markers=find_markers(result))
-        if self._follower_warning and self._followed_objects is None and result.changed:
+        if self._followed.warning and self._followed_objects is None and result.changed:
             self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
             self._before_write()

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the options of the rules that a handover replaces, so that its rollback need not restore old endpoints."""
+"""Finds out with which options and objects kube-proxy has written the rules of a followed node."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.definition import Detection, ModuleDefinition
+from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
+from .last_applied import Configuration
 from .option_changes import earlier_values
 
 
@@ -23,6 +25,7 @@ def options_before(module: ModuleDefinition[ModuleOptions], detection: Detection
                    plans: Sequence[DataplanePlan]) -> dict[str, Any] | None:
     """Return the old values of the options that a run changes; None if they are unknown. Call this before it writes.
 
+    With them, the rollback of a handover need not restore old endpoints.
     Rules do not show each option. So the values count only if they give the node's rules, apart from endpoints.
     """
     if not any(plans):
@@ -34,10 +37,36 @@ def options_before(module: ModuleDefinition[ModuleOptions], detection: Detection
     try:
         params = module.options.from_params({**detection.params.to_params(), **old, "refuse": [], "expect_plan": None},
                                             check_mode=True)
-        check = RunContext(params, module.tables, context.node)
-        check.with_traffic = False
-        planned = run(check, partial(module.build, params, detection.objects, check))
+        planned, check = _plan(module, params, detection, context)
         changes = module.review(replace(detection, params=params), check, planned.plans)["changes"]
     except (NetfilterError, ValueError):
         return None
     return None if changes else old
+
+
+def has_other_objects(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,
+                      stored: Configuration) -> bool:
+    """Return whether the rules have Services or endpoints that the run's objects lack. Missing rules do not count.
+
+    It plans with the stored options, so that the new ones have no effect on the result.
+    """
+    if module.review is None or stored.params is None:
+        return False
+    params = replace(stored.options_for_rerun(module.options), check_mode=True)
+    planned, check = _plan(module, params, detection, context)
+    if not any(counts.get("removed") for counts in planned.counts.values()):
+        return False
+    # Importing this at the top would make each Calico module load kube-proxy's code.
+    from ..kube_proxy.review.outline import Change
+
+    review = module.review(replace(detection, params=params), check, planned.plans)
+    changes = map(Change._make, review["changes"])
+    return bool(review["moved"]) or any(change.is_frontend and change.sign == "-" for change in changes)
+
+
+def _plan(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, detection: Detection[ModuleOptions],
+          context: RunContext) -> tuple[RunResult, RunContext]:
+    """Plan with other options, which must have check mode, for the objects and the node of a run."""
+    check = RunContext(params, module.tables, context.node)
+    check.with_traffic = False
+    return run(check, partial(module.build, params, detection.objects, check)), check

@@ -11,9 +11,9 @@ from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
-from support.builders import kubernetes_node
+from support.builders import kubernetes_node, service
 from support.calico import prepare
-from support.followed_site import BALANCER, EXPORT, OWN, SLICES, Site
+from support.followed_site import BALANCER, EXPORT, NODE, OWN, SLICES, Site, pod
 from support.follower import ask
 from support.programs import running
 
@@ -55,7 +55,6 @@ def test_the_saved_objects_of_a_killed_follower_do_not_replace_its_rules(make_si
     site = make_site(sync_period=1)
     site.program.wait((site.agent.folder / "follow/followed.json").exists)
     site.move(12)
-    site.program.wait_for_update(time.time())
     site.program.process.kill()
     site.program.process.wait()
     assert "can be newer than its saved objects" in site.attempt()["msg"] and site.pods() == [12]
@@ -122,3 +121,40 @@ def test_a_run_beside_kube_proxy_stores_options_and_the_follower_begins_at_its_e
             site.agent.guard(end, run_id)
             assert site.pods() == [10]
     site.program.wait(lambda: site.pods() == [11])
+
+
+def write_like_kube_proxy(site, *objects, **options):
+    """Write rules without the state directory."""
+    other = site.export.with_name("other.json")
+    other.write_text(json.dumps({"kind": "List", "items": [NODE, BALANCER, *objects]}))
+    site.run(cluster=str(other), state_dir="/nonexistent", remember=False, **options)
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_saved_objects_do_not_replace_what_was_written_while_the_follower_was_stopped(make_site, mode):
+    site = make_site(mode=mode)
+    site.stop()
+    for objects in ([pod(12)], [], [pod(11), service("new", clusterIP="10.96.0.77")]):
+        write_like_kube_proxy(site, *objects, mode=mode, allow_empty=True)
+        rules = site.rules()
+        assert "can be newer than its saved objects" in site.attempt(mode=mode).get("msg", ""), objects
+        assert site.rules() == rules
+    for flush in ("ruleset", "table ip nat" if mode == "iptables" else "table ip kube-proxy"):
+        site.node.exec("nft", "flush", flush)
+        assert site.run(mode=mode)["changed"] and site.pods() == [11]
+
+
+def test_a_rollback_uses_the_saved_objects_of_a_killed_follower_if_the_rules_have_them(make_site):
+    site = make_site(sync_period=1)
+    site.agent.armed()
+    site.run(guard="run-1", masquerade_bit=12)
+    site.move(12)
+    # A new Service is saved at the next check.
+    site.api.put(service("new", clusterIP="10.96.0.77"))
+    saved = site.agent.folder / "follow/followed.json"
+    site.program.wait(lambda: saved.exists() and "10.96.0.77" in saved.read_text())
+    site.program.wait_for_update(time.time())
+    site.program.process.kill()
+    site.program.process.wait()
+    site.agent.guard("rolled_back", "run-1")
+    assert (site.pods(), site.mark()) == ([12], [14])

@@ -21,10 +21,9 @@ from ...netfilter.kernel.programs import running_programs
 from ...reconcile.context import RunContext
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
-from ...runtime_files import FOLLOW_STATUS, read_runtime_file
 from ...state_dir import APPLIED, PENDING, StateDir
 from .. import last_applied
-from ..follow.followed import FollowedObjects, objects_for
+from ..follow.followed import FollowedObjects, has_unsaved_objects, objects_for
 from ..follow.resources import follows_cluster
 from ..follow.sharing import FollowerState, ask_follower
 from ..followed_input import as_items
@@ -99,7 +98,7 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
 
 
 def _is_left_to_proxy(old: Configuration, new: Configuration) -> bool:
-    """Return whether a handover has only stored options, and kube-proxy still writes their rules."""
+    """Return whether kube-proxy writes the rules, and the run has changed none of their options."""
     return MODULES[old.module].has_services and old.params == new.params and bool(running_programs(["kube-proxy"]))
 
 
@@ -120,8 +119,8 @@ def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, l
     if answer.objects is not None:
         is_in_force = answer.source in ("", present.source)
         return answer.objects if answer.state == FollowerState.CURRENT or is_in_force else None
-    if answer.state == FollowerState.SILENT and read_runtime_file(FOLLOW_STATUS):
-        # It has not ended in order, so its saved objects can be older than the snapshot.
+    if has_unsaved_objects(present):
+        # The saved objects can be older than the snapshot.
         return None
     saved = FollowedObjects(state_dir, lambda _warning: None).read(configurations_in_force(state_dir))
     return objects_for(present, saved)

@@ -76,6 +76,11 @@ def follow(state_dir: StateDir, log: Log) -> None:
         _Follower(state_dir, options, log).run()
 
 
+def _followed_proxy(configurations: Sequence[Configuration]) -> Configuration | None:
+    """Return the configuration for the rules of Services, if it reads a cluster file."""
+    return next(filter(follows_cluster, (stored for stored in configurations if stored.module == KUBE_PROXY)), None)
+
+
 class _Follower:
     def __init__(self, state_dir: StateDir, options: FollowOptions, log: Log) -> None:
         self._state_dir, self._options, self._log = state_dir, options, log
@@ -186,7 +191,7 @@ class _Follower:
 
     def _answer_for_rules(self, configurations: Sequence[Configuration]) -> None:
         """Serve the health checks for rules that no update of this process has written, or for none."""
-        proxy = next((one for one in configurations if one.module == KUBE_PROXY and follows_cluster(one)), None)
+        proxy = _followed_proxy(configurations)
         if proxy is None:
             self._health_checks.update(Answers(), "")
         elif self._health_checks.identity != identity_of(proxy):
@@ -291,14 +296,18 @@ class _Follower:
                 compare = compare or check and self._must_compare(complete, started)
                 objects, trigger_times = self._store.take()
                 self._trigger_times += trigger_times
+                # Objects that a run has replaced stay in the file, because its rollback returns to them.
+                has_services = "Service" not in unknown and not is_loading
+                known = {kind: objects[kind] for kind in objects.keys() - unknown}
+                if has_services:
+                    self._followed.announce(configurations, known)
                 self._update_modules(complete, objects, compare)
-                if not any(one.module == KUBE_PROXY and follows_cluster(one) for one in complete):
+                if _followed_proxy(complete) is None:
                     self._answer_for_rules(configurations)
                 if check:
                     self._repair(waiting, objects, unknown, configurations)
-                # Objects that a run has replaced stay in the file, because its rollback returns to them.
-                if "Service" not in unknown and not is_loading:
-                    self._note_objects(configurations, {kind: objects[kind] for kind in objects.keys() - unknown})
+                if has_services:
+                    self._note_objects(configurations, known)
             self._report("", "")
         except NetfilterError as error:
             self._report("", str(error))

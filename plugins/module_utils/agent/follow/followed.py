@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
-from ...runtime_files import FOLLOW_UNSAVED, write_runtime_file
+from ...runtime_files import FOLLOW_UNSAVED, read_runtime_file, write_runtime_file
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import NewerFormatError, StateError
 from ..last_applied import Configuration
@@ -29,6 +29,7 @@ class FollowedObjects:
         self._state_dir, self._log = state_dir, log
         self._current: tuple[list[str], Objects] = ([], {})
         self._saved: tuple[list[str], Objects] = ([], {})
+        self._announced: tuple[list[str], Objects] = ([], {})
         self._saved_at = -math.inf
         self._has_failed = False
 
@@ -52,19 +53,22 @@ class FollowedObjects:
         """Return when the file was written, in seconds since 1970; 0 if it does not exist."""
         return os.path.getmtime(self._state_dir.file(*_FILE)) if self._state_dir.exists(*_FILE) else 0
 
+    def announce(self, configurations: Sequence[Configuration], objects: Objects) -> None:
+        """Record that the rules will get these objects. Call this before the update, which a kill can interrupt."""
+        if (announced := (_cluster_files(configurations), objects)) != self._announced:
+            self._announced = announced
+            write_runtime_file(FOLLOW_UNSAVED, {"time": time.time(), "sources": announced[0]})
+
     def note(self, configurations: Sequence[Configuration], objects: Objects, failed: Collection[str] = ()) -> None:
         """Take the objects of an update. ``failed``: the kinds whose earlier objects the rules still have."""
-        earlier = self._current[1]
-        current = _cluster_files(configurations), {**{kind: objects[kind] for kind in objects if kind not in failed},
-                                                   **{kind: earlier[kind] for kind in earlier if kind in failed}}
-        if current != self._current:
-            self._current = current
-            write_runtime_file(FOLLOW_UNSAVED, {"time": time.time(), "sources": current[0]})
+        written = {kind: items for kind, items in objects.items() if kind not in failed}
+        kept = {kind: items for kind, items in self._current[1].items() if kind in failed}
+        self._current = _cluster_files(configurations), {**written, **kept}
 
     def leave_to_proxy(self, configurations: Sequence[Configuration]) -> None:
         """Note that kube-proxy has written newer objects than ours."""
         self.save()
-        self._current = self._saved = ([], {})
+        self._current = self._saved = self._announced = ([], {})
         write_runtime_file(FOLLOW_UNSAVED, {"time": time.time(), "sources": _cluster_files(configurations)})
 
     def save_if_due(self) -> None:
@@ -80,7 +84,7 @@ class FollowedObjects:
         if not objects or not self._state_dir.exists(FOLLOW):
             return
         if self._current == self._saved:
-            write_runtime_file(FOLLOW_UNSAVED, {})
+            self._end_announcement()
             return
         items = {kind: [item for part in namespaces.values() for item in part] for kind, namespaces in objects.items()}
         try:
@@ -92,7 +96,16 @@ class FollowedObjects:
             self._has_failed = True
         else:
             self._saved, self._saved_at, self._has_failed = self._current, time.monotonic(), False
-            write_runtime_file(FOLLOW_UNSAVED, {})
+            self._end_announcement()
+
+    def _end_announcement(self) -> None:
+        self._announced = self._saved
+        write_runtime_file(FOLLOW_UNSAVED, {})
+
+
+def has_unsaved_objects(configuration: Configuration) -> bool:
+    """Return whether the rules of a module can be newer than the saved objects."""
+    return configuration.source in read_runtime_file(FOLLOW_UNSAVED).get("sources", ())
 
 
 def objects_for(configuration: Configuration, followed: dict[str, list[Any]]) -> dict[str, list[Any]] | None:

@@ -77,11 +77,12 @@ class Store:
 
     def is_complete(self, kinds: Iterable[str]) -> bool:
         """Return whether all objects of these kinds were received, as far as they are watched."""
-        return all(self.collections[kind].complete for kind in kinds if kind in self.collections)
+        return set(self.missing()).isdisjoint(kinds)
 
     def is_node_eligible(self) -> bool:
         """Return whether load balancers should send new connections to this node."""
-        node = self.collections["Node"].own_node() if "Node" in self.collections else None
+        nodes = self.collections.get("Node")
+        node = nodes.own_node() if nodes else None
         return node is None or bool(node.get(ELIGIBLE, True))
 
     def held_back(self) -> list[str]:
