@@ -12,6 +12,12 @@
       The configuration was written, but the service manager is {{ ansible_facts.service_mgr }} and not systemd. Set
       follow_service_manager to none, and have your service manager run: {{ follow_command }}
 
+- name: Read the command of the present unit
+  ansible.builtin.systemd_service:
+    name: nodenet-follow.service
+    daemon_reload: false
+  register: follow_old_unit
+
 - name: Write the systemd unit
   ansible.builtin.template:
     src: nodenet-follow.service.j2
@@ -36,5 +42,9 @@
     enabled: true
     state: >-
       {{ 'restarted' if (follow_configuration is changed or follow_unit is changed)
-         and follow_installed_agent is not changed else 'started' }}
+         and not follow_ends_by_itself else 'started' }}
+  vars:
+    # The program notices a new version only at its own path.
+    follow_ends_by_itself: >-
+      {{ follow_installed_agent is changed and follow_agent in follow_old_unit.status.get('ExecStart', '').split() }}
   when: not ansible_check_mode or follow_unit is not changed

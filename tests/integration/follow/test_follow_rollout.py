@@ -245,3 +245,13 @@ def test_no_run_sends_a_connection_to_an_endpoint_that_the_node_has_left(site: S
     for step in site.steps[1:]:
         assert step.closed <= step.restart + TOLERANCE, step.name
         assert step.statuses - {0} == {200}, step.name
+
+
+def test_another_state_directory_restarts_the_follower(tmp_path: Path) -> None:
+    with ExitStack() as cleanup:
+        site = Site(cleanup, tmp_path)
+        machine = site.machines["node1"]
+        for folder in ("/var/lib/nodenet", "/var/lib/other"):
+            site.playbook("follow", "node1", follow_state_dir=folder).ok()
+            pid = machine.exec("systemctl", "show", "--value", "--property=MainPID", UNIT).strip()
+            assert folder in machine.exec("cat", f"/proc/{pid}/cmdline")
