@@ -2025,6 +2025,8 @@ releases:
           together with the pin.
         - Change windows - a review compares the traffic of all modules once. If several
           change, the result ``traffic`` of each has its part of the joint effect.
+        - Change windows - the last lines of a summary name drift and unknown effects,
+          instead of counting them as items.
         - Change windows - the review of a role also writes a JUnit file.
         - Follow - ``apply`` beside a running kube-proxy stores options that lead
           to its rules, also while pods move, and the follower begins when kube-proxy
@@ -2050,6 +2052,7 @@ releases:
     fragments:
       - 0.8.0.yml
       - causes.yml
+      - count.yml
       - expectations.yml
       - follower-faults.yml
       - guide.yml

@@ -41,6 +41,7 @@ class EntryKind(TextEnum):
 
 _SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", EntryKind.BROKEN: "!",
           EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?"}
+_NO_EDITS = {EntryKind.DRIFT: "drift", EntryKind.UNKNOWN: "unknown effects or causes"}
 OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
 
 
@@ -177,9 +178,10 @@ def count_of(entries: Sequence[Entry]) -> str:
     if not counted:
         return ""
     edits, losing = sum(bool(entry.edits) for entry in counted), sum(entry.is_loss for entry in counted)
-    others = len(counted) - edits
-    parts = [counted_as(edits, "edit", "edits"), counted_as(others, "other item", "other items")]
-    text = " and ".join(parts) if edits and others else parts[0] if edits else counted_as(others, "item", "items")
+    kinds = {entry.kind for entry in counted}
+    parts = [counted_as(edits, "edit", "edits")] if edits else []
+    parts += [name for kind, name in _NO_EDITS.items() if kind in kinds]
+    text = " and ".join(parts)
     return f"{text}, {losing} with {'a loss' if losing == 1 else 'losses'}" if losing else text
 
 
