@@ -114,6 +114,7 @@ def test_an_option_is_sent_in_clear_only_if_host_asks_for_it(plain, tmp_path, wa
     assert "is sent in clear" in warnings[-1]
 
 
+@pytest.mark.slow
 def test_the_inventory_sends_no_token_in_clear(plain, tmp_path):
     kubeconfig(tmp_path, plain.host, {"token": TOKEN})
     (tmp_path / "c.nodenet.yml").write_text("plugin: metal.nodenet.cluster\nkubeconfig: config\n")

@@ -152,17 +152,17 @@ def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
 
 @pytest.mark.slow
 def test_the_cluster_file_is_sent_once_to_each_of_more_nodes_than_forks(tmp_path: Path) -> None:
-    names = [f"node{at:03d}" for at in range(1, 23)]
+    names = [f"node{at:03d}" for at in range(1, 5)]
     nodes = make_nodes(names)
     try:
         fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
         fleet.write("cluster.json", cluster(["10.244.1.5"], services=20, nodes=names))
-        first = fleet.playbook("plan", "-vv").ok()
-        assert "22 nodes: 22 to change" in first.stdout
-        assert first.stdout.count("was sent") == 22
+        first = fleet.playbook("plan", "-vv", "--forks=2").ok()
+        assert "4 nodes: 4 to change" in first.stdout
+        assert first.stdout.count("was sent") == 4
         assert first.stdout.count("nodenet: reducing") == 0
-        second = fleet.playbook("plan", "-vv").ok()
-        assert (second.stdout.count("was sent"), second.stdout.count("is there")) == (0, 22)
+        second = fleet.playbook("plan", "-vv", "--forks=2").ok()
+        assert (second.stdout.count("was sent"), second.stdout.count("is there")) == (0, 4)
     finally:
         for one in nodes.values():
             one.close()

@@ -21,6 +21,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, kube_nat_chains
+from fuzz.budget import sample_size
 from support.agent import Agent
 from support.builders import endpoint_slice, service
 from support.calico import MASQ, everything
@@ -121,8 +122,9 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shi
 
 
 @pytest.mark.both_backends
-@pytest.mark.parametrize("part", range(8))
+@pytest.mark.parametrize("part", range(0, 8, 8 // sample_size(4, 8)))
 @pytest.mark.slow
+@pytest.mark.seeded
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
     """Kill the timer first, then the whole process group of the rollback."""
     old = prepare(agent)

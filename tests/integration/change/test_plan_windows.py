@@ -133,8 +133,8 @@ def lost(fleet, entry):
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize(("seed", "rounds"), [
-    (1002, 2), *(pytest.param(seed, ROUNDS_OF_A_SEED, marks=pytest.mark.slow) for seed in SEEDS)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("seed", "rounds"), [(1002, 2), *((seed, ROUNDS_OF_A_SEED) for seed in SEEDS)])
 @pytest.mark.seeded
 def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed, rounds, tmp_path):
     chance, healthy = random.Random(seed), random_windows.Inventory()

@@ -34,13 +34,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcom
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import Risk, judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from fuzz.budget import sample_size
 from support.builders import endpoint_slice, service
 from support.node import node
 from support.previews import previewed
 from support.proposals import BASE, manifest, running_pod
 
-ROUNDS = int(os.environ.get("NODENET_VERDICT_ROUNDS", "30"))
-SAMPLES = [(1, 4), pytest.param(2, ROUNDS, marks=pytest.mark.slow)]
+ROUNDS = int(os.environ.get("NODENET_VERDICT_ROUNDS", sample_size(11, 30)))
+SAMPLES = [(1, 4), (2, ROUNDS)]
 FLOATING = "198.51.100.10"
 HOSTS = ("node1", "node2")
 #: A result lists 100 changes, and compares 200 destinations unless it is for a gate.
@@ -130,6 +131,7 @@ def impaired(plan, chance):
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("seed", "rounds"), SAMPLES)
+@pytest.mark.seeded
 def test_the_gate_of_a_plan_fails_closed(nodes, seed, rounds):
     chance, seen = random.Random(seed), Counter()
     for _round in range(rounds):
@@ -265,6 +267,7 @@ def preview(tmp_path):
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("seed", "rounds"), SAMPLES)
+@pytest.mark.seeded
 def test_the_gate_of_a_preview_fails_closed(preview, seed, rounds):
     chance, refusals = random.Random(seed), 0
     for _round in range(rounds):

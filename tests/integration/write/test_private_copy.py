@@ -27,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bus
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import Netlink
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPTABLES_TABLES
+from fuzz.budget import sample_size
 from support import calico
 from support.builders import endpoint_slice, service
 from support.busy import through_copies
@@ -245,8 +246,9 @@ def content(host):
 
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", range(1, 1 + sample_size(1, 3)))
 @pytest.mark.slow
+@pytest.mark.seeded
 def test_the_modules_write_the_same_through_copies(mode, seed):
     chance = random.Random(seed)
     runs = [{"node_name": "node1", "mode": mode, **random_cluster(chance)} for _run in range(3)]

@@ -66,9 +66,9 @@ def floating(last):
     return [{"external": "198.51.100.10", "internal": f"10.244.1.{last}"}]
 
 
-@pytest.mark.parametrize("variables", [
-    {}, pytest.param({"kube_nat_mode": "nftables", "node_refuse": ["losses"]}, marks=pytest.mark.slow),
-    pytest.param({"node_persistence": False}, marks=pytest.mark.slow)], ids=["defaults", "gate", "no persistence"])
+@pytest.mark.slow
+@pytest.mark.parametrize("variables", [{}, {"kube_nat_mode": "nftables", "node_refuse": ["losses"]},
+                                       {"node_persistence": False}], ids=["defaults", "gate", "no persistence"])
 def test_a_run_without_changes_is_one_execution(tmp_path, nodes, variables):
     site = Site(tmp_path, *nodes, calico_nat_floating_ip_mappings=floating(5),
                 calico_nat_service_loop_block_cidrs=["10.96.0.0/12"], **variables)

@@ -27,7 +27,8 @@ main()
 """
 
 
-@pytest.mark.parametrize("system", [255, pytest.param(19, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("system", [255, 19])
 def test_another_python_changes_nothing(nft_node, tmp_path, system):
     fleet = Fleet(tmp_path, {"node1": nft_node})
     fleet.write("cluster.json", cluster(["10.244.1.5"]))

@@ -146,8 +146,8 @@ def fleet(nft_node, tmp_path):
     return fleet
 
 
-@pytest.mark.parametrize("way", ["apply", pytest.param("plan", marks=pytest.mark.slow), "role",
-                                 pytest.param("role --check", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["apply", "plan", "role", "role --check"])
 def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):
     def run(**variables):
         name, *options = way.split()

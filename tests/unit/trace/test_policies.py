@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, intersect, single
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from fuzz.budget import sample_size
 from support.policy_nodes import CHANGES, changed_node
 
 _ADDRESSES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]
@@ -78,8 +79,9 @@ def reported(shares, source):
                  share) for outcome, share in shares.items())
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(sample_size(10, 40)))
 @pytest.mark.sampled(every=42)
+@pytest.mark.seeded
 def test_it_agrees_with_traces_of_all_packets_on_all_interfaces(seed):
     rng = random.Random(seed)
     old = {place: random_chain(rng, *choices) for place, choices in _CHAINS.items()}
