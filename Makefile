@@ -41,7 +41,7 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport PYTHONUNBUFFERED
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test slow slow-changed test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
+.PHONY: help demo test slow slow-changed test-all lint molecule acceptance acceptance-changed matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Review, apply and roll back a change on two simulated nodes. 2 minutes, needs root"
@@ -110,6 +110,10 @@ acceptance:
 	@$(TOP)/tests/tools/setup.sh slow
 	@$(TOP)/playbooks/molecule/containers/image/build.sh bookworm >/dev/null
 	@$(VENV)/bin/pytest -q $(TOP)/tests/acceptance
+
+# For .ci/run
+acceptance-changed:
+	@target=$$(python $(TOP)/tests/tools/areas.py acceptance) && { [ -z "$$target" ] || $(MAKE) -C $(TOP) $$target; }
 
 matrix: RELEASE := bullseye bookworm trixie
 matrix: BACKEND := nft legacy

@@ -6,8 +6,10 @@
 from __future__ import annotations
 
 import gc
+import shutil
 import signal
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 from fuzz.budget import LONG, SECONDS
@@ -20,6 +22,15 @@ pytest_plugins = ["tools.selection", "tools.cpu_times"]
 settings.register_profile("nodenet", deadline=None, suppress_health_check=[HealthCheck.too_slow],
                           derandomize=not LONG, database=None, print_blob=True)
 settings.load_profile("nodenet")
+
+
+@pytest.fixture
+def tmp_path(tmp_path: Path, pytestconfig: pytest.Config) -> Generator[Path]:
+    """Free the memory of a test's files at once. Its folder stays, so that no other test gets the same path."""
+    yield tmp_path
+    if pytestconfig.getini("tmp_path_retention_policy") == "none":
+        shutil.rmtree(tmp_path, ignore_errors=True)
+        tmp_path.mkdir(exist_ok=True)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from itertools import chain
 
+import pytest
 from live.life.life import Life, shortened
 from live.life.steps import parse
 
@@ -26,6 +27,7 @@ reboot host=node1
 """
 
 
+@pytest.mark.timeout(1800)
 def test_a_short_life(tmp_path):
     life = Life(tmp_path)
     try:

@@ -5,6 +5,7 @@
 
     areas.py check AREA...   fails if an area is unknown
     areas.py changed         prints the areas that the present change touches. See ``base`` for its beginning
+    areas.py acceptance      prints this word if the change touches what only "make acceptance" tests
     areas.py sanity          prints the files that "make lint" gives to Ansible's sanity tests
 """
 
@@ -83,6 +84,11 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         mkdocs.yml
     """),
 ]
+#: The scenario and the CI jobs that users get, and their pages.
+ACCEPTANCE = """
+    playbooks/*molecule*  playbooks/files/ci/*  plugins/*molecule*  docs/*molecule.md  docs/ci.md  galaxy.yml
+    requirements.txt  tests/acceptance/*  tests/support/ci_jobs.py  tests/support/user_repository.py
+"""
 
 
 def listed_areas(path: str) -> tuple[str, ...] | None:
@@ -141,6 +147,12 @@ def changed_areas(top: Path) -> list[str]:
     return [area for area in AREAS if area in touched]
 
 
+def needs_acceptance(top: Path) -> bool:
+    """Return whether the change touches a file of ``ACCEPTANCE``, or is unknown."""
+    paths = changed_files(top)
+    return paths is None or any(fnmatchcase(path, pattern) for path in paths for pattern in ACCEPTANCE.split())
+
+
 def sanity_files(top: Path) -> list[str]:
     """Return the plugins, the commands that they load late, the metadata, and the changed files that still exist."""
     plugins = [path for path in top.glob("plugins/*/*.py") if not path.parent.name.endswith("_utils")]
@@ -158,10 +170,13 @@ def main() -> None:
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("check").add_argument("AREA", nargs="+", choices=AREAS)
     commands.add_parser("changed")
+    commands.add_parser("acceptance")
     commands.add_parser("sanity")
     command = parser.parse_args().command
     if command == "changed":
         print(*changed_areas(TOP))
+    elif command == "acceptance" and needs_acceptance(TOP):
+        print(command)
     elif command == "sanity":
         print(*sanity_files(TOP), sep="\n")
 

@@ -100,8 +100,14 @@ select_areas() {
 }
 
 # Tests wait for the kernel now and then, so run more processes than there are cores.
+# Their namespaces and files are in memory. That is faster, and leaves nothing behind.
 run_pytest() {
-    pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 "${areas[@]}" "$@"
+    mkdir -p /run/netns
+    install -d -m 700 /run/nodenet
+    # shellcheck disable=SC2016  # for the inner shell
+    TMPDIR=$work unshare --mount --propagation slave sh -ec 'mount -t tmpfs tmpfs "$TMPDIR"
+        mount -t tmpfs -o mode=755 tmpfs /run/netns; mount -t tmpfs -o mode=700 tmpfs /run/nodenet; exec "$@"' sh \
+        pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 -o tmp_path_retention_policy=none "${areas[@]}" "$@"
 }
 
 # The commit selects the order, so that a deadline does not always leave out the same files.

@@ -14,6 +14,8 @@ top=$(cd "$(dirname "$0")/../.." && pwd -P)
 cd "$top"
 : "${ANSIBLE_COLLECTIONS_PATH:?use make}"
 export MOLECULE_COMMAND_BORDERS=false
+# Each start of Ansible would compile the collection again.
+export PYTHONPATH=$top/tests/support/site${PYTHONPATH:+:$PYTHONPATH}
 
 if [ "$(id -u)" != 0 ]; then
     printf 'The scenarios start containers and connect their networks, which requires root.\n' >&2

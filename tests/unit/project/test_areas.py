@@ -11,7 +11,7 @@ from fnmatch import filter as matching
 from pathlib import Path
 
 import pytest
-from tools.areas import AREAS, TABLE, TOP, areas_of, changed_areas, listed_areas, sanity_files
+from tools.areas import AREAS, TABLE, TOP, areas_of, changed_areas, listed_areas, needs_acceptance, sanity_files
 
 _WRITE, _FOLLOW, _DIAGNOSE = "tests/integration/write/a.py", "roles/follow/a.yml", "playbooks/verify.yml"
 
@@ -122,3 +122,11 @@ def test_the_sanity_tests_get_the_plugins_and_the_changed_files(origin) -> None:
     (origin / _WRITE).unlink()
     (origin / "untracked.py").touch()
     assert sanity_files(origin) == [*always, "plugins/plugin_utils/changed.py", "untracked.py"]
+
+
+def test_the_acceptance_tests_run_if_the_change_is_unknown_or_touches_their_subject(origin) -> None:
+    _commit(origin, "plugins/modules/a.py")
+    assert not needs_acceptance(origin)
+    assert needs_acceptance(_clone(origin, "--depth=1"))
+    _commit(origin, "plugins/plugin_utils/change/molecule/checks.py")
+    assert needs_acceptance(origin)

@@ -109,7 +109,8 @@ def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
     return done, (top / "calls").read_text().splitlines()
 
 
-_EVERY_RUN = ["molecule SCENARIO=node", "acceptance", "live TESTS=tests/live/test_life.py", "slow AREA=write,change"]
+_EVERY_RUN = ["molecule SCENARIO=node", "live TESTS=tests/live/test_life.py", "acceptance-changed",
+              "slow AREA=write,change"]
 
 
 @pytest.mark.parametrize(("minute", "started"), [(0, 5), (47, 5), (48, 4), (74, 4), (75, 0)])
@@ -117,7 +118,7 @@ def test_ci_starts_its_commands_until_their_limits_and_lists_the_others(tmp_path
     commands, beginning = [*_EVERY_RUN, "slow-changed"], time.time()
     done, calls = _ci(tmp_path, minute=minute)
     deadlines = dict(call.split(" DEADLINE=") for call in calls if call not in ("test", "setup", "lint"))
-    assert (done.returncode, calls[0], list(deadlines)) == (0, "test", commands[:started])
+    assert (done.returncode, calls[0], set(deadlines)) == (0, "test", set(commands[:started]))
     assert re.findall(r"^left out .* make (.*)", done.stdout, re.MULTILINE) == commands[started:]
     for command, deadline in deadlines.items():
         minutes_left = (75 if command in _EVERY_RUN else 48) - minute
@@ -134,7 +135,8 @@ def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
 def test_the_run_of_everything_has_all_slow_tests_once_and_no_time_limit(tmp_path) -> None:
     done, calls = _ci(tmp_path, "all", minute=600)
     assert (done.returncode, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
-    assert {"versions STEPS=sanity-2.18", "versions STEPS=short", "molecule SCENARIO=fleet", "mutations"} <= set(calls)
+    assert {"versions STEPS=sanity-2.18", "versions STEPS=short", "molecule SCENARIO=fleet", "mutations",
+            "acceptance"} <= set(calls)
 
 
 def test_ci_refuses_an_unknown_argument() -> None:
