@@ -57,7 +57,7 @@ class Site:
                                    "layout": "1.36", **self.agent.options, **options})
 
     def rules(self):
-        return self.node.save("ipv4") + self.node.exec("nft", "list", "ruleset")
+        return self.node.save("ipv4") + self.node.exec("nft", "--stateless", "list", "ruleset")
 
     def pods(self):
         return [number for number in range(10, 20) if f"10.244.1.{number}" in self.rules()]
