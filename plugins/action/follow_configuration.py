@@ -30,6 +30,8 @@ _ADDRESSES = ("healthz_bind_address", "metrics_bind_address")
 _SETTINGS = ("min_sync_period", "sync_period", "max_service_loss_percent", "loss_confirmation_period",
              "conntrack_timeouts", *_ADDRESSES)
 _SUBJECT = "role follow"
+#: In check mode, the playbook follow passes this in place of a token that it has not created.
+_FUTURE_TOKEN = "unset"
 
 display = Display()
 
@@ -50,7 +52,8 @@ class ActionModule(ActionBase):
         variables = Variables.of_task(self, task_vars)
         if variables.read("nodenet_select"):
             display.warning(IGNORED_BY_FOLLOW)
-        if options["check_credentials"]:
+        is_future_token = self._task.check_mode and options["token"] == _FUTURE_TOKEN
+        if options["check_credentials"] and not is_future_token:
             _warn_about_rights(access, "follow_token" if options["token"] else options["kubeconfig"])
         return {"changed": False, "configuration": content, "files": _FILES}
 
