@@ -17,7 +17,8 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
     f"module_utils/{path}.py" for path in (
         "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
-        "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback"))}
+        "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback",
+        "agent/taken_over"))}
 
 
 def test_imports_are_relative_and_rarely_in_functions():
