@@ -61,6 +61,7 @@ for release in ${NODENET_DEBIAN_RELEASE:-bookworm}; do
                 section "$title"
                 if ! NODENET_DEBIAN_RELEASE=$release NODENET_BACKEND=$backend NODENET_DATAPLANE=$dataplane \
                     molecule test --scenario-name "$scenario"; then
+                    # shellcheck disable=SC2034  # for sections.sh
                     section_result=FAILED
                     failed=1
                 fi
