@@ -68,7 +68,7 @@ except OSError:
 """
 
 _CONTINUOUS_CLIENT = """
-import signal, socket, sys, time
+import signal, socket, struct, sys, time
 address, port, pause, seconds = sys.argv[1], int(sys.argv[2]), float(sys.argv[3]), float(sys.argv[4])
 stop, succeeded, errors = [], 0, []
 signal.signal(signal.SIGTERM, lambda *_: stop.append(1))
@@ -76,6 +76,7 @@ print("ready", flush=True)
 while not stop:
     try:
         with socket.create_connection((address, port), timeout=1) as connection:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.settimeout(seconds)
             if not connection.recv(100):
                 raise OSError("connected, but received no reply")
@@ -121,8 +122,10 @@ def replying_server(node: Node, protocol: str, address: str, port: int, source_p
 class ContinuousClient:
     """A client that opens one TCP connection after the other until :meth:`stop`, and counts failures.
 
-    ``pause``: seconds between two connections. Without it, the client uses the same source ports again after some
-    seconds, and then a few connections fail. ``seconds``: how long the server may take to reply once it is connected.
+    It ends each one with a reset. Otherwise the server keeps it in TIME_WAIT, and can reject a later connection to
+    which masquerading gives the same port.
+
+    ``pause``: seconds between two connections. ``seconds``: how long the server may take to reply once it is connected.
     """
 
     def __init__(self, node: Node, address: str, port: int, pause: float = 0, seconds: float = 1) -> None:

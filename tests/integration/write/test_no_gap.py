@@ -66,3 +66,12 @@ def test_no_connection_fails_while_a_very_long_chain_is_replaced(nft_node: Node)
     assert shrunk["plan"]["chains"]["removed"] > 400
     assert good > 100
     assert bad == 0, reasons
+
+
+def test_the_client_leaves_no_sockets_that_could_reject_its_later_connections(nft_node: Node) -> None:
+    with nft_node.listen("127.0.0.1", 8080) as server, ContinuousClient(nft_node, "127.0.0.1", 8080, seconds=30):
+        server.settimeout(30)
+        for _number in range(20):
+            with server.accept()[0] as connection:
+                connection.sendall(b"reply")
+        assert nft_node.exec("ss", "-Htn", "state", "time-wait") == ""
