@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -56,14 +57,20 @@ def render_page(page: Page) -> str:
 
 def render_template(template: Path, **values: Any) -> str:
     """Return a template as HTML. It can use those of its own folder and of this one. All values are escaped."""
-    environment = Environment(loader=FileSystemLoader([template.parent, _FOLDER]), autoescape=True, trim_blocks=True,
+    style, script = ((_FOLDER / name).read_text(encoding="utf-8") for name in ("page.css", "page.js"))
+    return _environment(template.parent).get_template(template.name).render(
+        style=style, script=script, style_hash=_hash(style), script_hash=_hash(script), **values)
+
+
+@cache
+def _environment(folder: Path) -> Environment:
+    """Return the environment for the templates of a folder. It compiles each of them once."""
+    environment = Environment(loader=FileSystemLoader([folder, _FOLDER]), autoescape=True, trim_blocks=True,
                               undefined=StrictUndefined, lstrip_blocks=True, finalize=show_invisible)
     environment.filters.update(hosts=compact_hosts, percent=format_percent, with_code=with_code)
     environment.globals.update(draw_diagram=draw_diagram, outcome_name=outcome_name, describe_effects=describe_effects,
                                is_failure=is_failure)
-    style, script = ((_FOLDER / name).read_text(encoding="utf-8") for name in ("page.css", "page.js"))
-    return environment.get_template(template.name).render(
-        style=style, script=script, style_hash=_hash(style), script_hash=_hash(script), **values)
+    return environment
 
 
 def _hash(text: str) -> str:
