@@ -3,6 +3,13 @@
   hosts: containers
   any_errors_fatal: true
   tasks:
+    # Otherwise, the containers spend most of their time compiling Ansible's modules and the node agent.
+    - name: Let Python keep compiled code
+      ansible.builtin.shell:
+        cmd: cat >"$(readlink -f /usr/lib/python3.*/sitecustomize.py)"
+        stdin: "{{ lookup('ansible.builtin.file', scenario_directory ~ '/../../tests/support/site/compile_cache.py') }}"
+      changed_when: true
+
     # Each host evaluates its own variables.
     - name: Describe the network of this host
       ansible.builtin.set_fact:

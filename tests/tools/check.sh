@@ -139,7 +139,8 @@ case $what in
         select_areas "${@:2}"
         section 'the playbook demo, with the built and installed collection'
         install_collection
-        ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false as_user ansible-playbook \
+        PYTHONPATH=$top/tests/support/site ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false \
+            as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
         run_slow_tests

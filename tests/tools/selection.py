@@ -16,6 +16,8 @@ from tools.areas import AREAS, areas_of
 
 _NO_TIME = "no time is left"
 _LEFT_OUT = "left out"
+#: The upgrades, and the files that would leave a core idle at the end: one test is very long, or they mostly wait.
+_FIRST = ("tests/upgrade/", "tests/integration/change/test_manual_pages", "tests/integration/change/test_fleet_stuck")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -23,7 +25,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--without-area", action="append", choices=AREAS, default=[],
                      help="leave out this area, with the tests that it shares with others. Can be repeated")
     parser.addoption("--order-seed", metavar="TEXT",
-                     help="run tests/upgrade first, and the other files in an order that depends only on this text")
+                     help="run upgrades and long tests first, and the rest in an order that depends on this text")
     parser.addoption("--deadline", metavar="SECONDS", type=float,
                      help="start no test after this time, in seconds since 1970, and list those that are left out")
 
@@ -57,7 +59,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _place(path: str, seed: str) -> tuple[bool, bytes]:
-    return not path.startswith("tests/upgrade/"), hashlib.sha256(f"{seed} {path}".encode()).digest()
+    return not path.startswith(_FIRST), hashlib.sha256(f"{seed} {path}".encode()).digest()
 
 
 def _check_guarantees(items: list[pytest.Item]) -> None:
