@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import gc
+import os
 import shutil
 import signal
 from collections.abc import Generator
@@ -17,6 +18,9 @@ from hypothesis import HealthCheck, settings
 from support import preloading
 
 pytest_plugins = ["tools.selection", "tools.cpu_times"]
+
+# Imports, recordings and rule sets are many objects and little garbage.
+gc.set_threshold(100_000)
 
 # Tests must not fail on a slow machine, or by chance. Only "make fuzz" uses random examples.
 settings.register_profile("nodenet", deadline=None, suppress_health_check=[HealthCheck.too_slow],
@@ -33,6 +37,11 @@ def tmp_path(tmp_path: Path, pytestconfig: pytest.Config) -> Generator[Path]:
         tmp_path.mkdir(exist_ok=True)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _cached_templates(tmp_path_factory: pytest.TempPathFactory) -> None:
+    preloading.cache_templates(tmp_path_factory.getbasetemp() / "templates")
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Give ``make fuzz`` its time."""
     if LONG:
@@ -45,6 +54,11 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Let the plays of writing and reviewing share their imports."""
     has_many_plays = item.nodeid.startswith(("tests/integration/write/", "tests/integration/change/", "tests/upgrade/"))
     preloading.is_allowed = has_many_plays and not item.get_closest_marker("new_processes")
+    # For the programs that a test starts by itself.
+    os.environ.pop("TEST_PYTHON_SERVER", None)
+    os.environ["PYTHONPATH"] = preloading.PACKAGES
+    if has_many_plays:
+        os.environ.update(preloading.node_environment(preloading.is_allowed))
 
 
 def pytest_collection_finish() -> None:

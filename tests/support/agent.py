@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import Sta
 from ansible_collections.metal.nodenet.plugins.modules import commit_guard, node_agent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_archive import agent_archive
 
+from support import preloading
 from support.node import Node, Result
 
 _SBIN = "/usr/local/sbin:/usr/sbin:/sbin"
@@ -57,9 +58,12 @@ class Agent:
                 "--state-dir", str(self.folder), *words]
 
     def run(self, *words: str, environment: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
-        """Run the agent with a Python that has only its standard library, as a systemd unit does."""
+        """Run the agent in a fork of ``node_python.py``, or else in a Python that has only its standard library."""
+        command = self.command(*words)
+        if preloading.is_allowed:
+            del command[command.index("-I"):command.index(str(self.sent))]
         return subprocess.run(
-            self.command(*words), capture_output=True, text=True, check=False,
+            command, capture_output=True, text=True, check=False,
             env={**os.environ, "PATH": f"{os.environ['PATH']}:{_SBIN}", **(environment or {})})
 
     def ok(self, *words: str, environment: Mapping[str, str] | None = None) -> str:

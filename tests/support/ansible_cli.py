@@ -12,7 +12,7 @@ from __future__ import annotations
 import atexit
 import functools
 import gc
-import importlib.util
+import importlib
 import json
 import os
 import shutil
@@ -58,7 +58,7 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
 @functools.cache
 def _server(collections: str, is_preloaded: bool) -> subprocess.Popen[str]:
     """Start the server. It ends with this process, when its standard input is closed."""
-    environment = dict(os.environ)
+    environment = {**os.environ, **preloading.node_environment(is_preloaded=False)}
     if collections:
         environment["ANSIBLE_COLLECTIONS_PATH"] = f"{collections}:{sys.prefix}/collections"
     return subprocess.Popen([sys.executable, "-m", __name__, json.dumps(is_preloaded)], cwd=Path(__file__).parents[1],
@@ -94,12 +94,9 @@ def _preload() -> None:
     import netaddr  # noqa: F401
     from ansible.plugins import loader
 
-    for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader):
+    for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader, loader.callback_loader,
+                    loader.inventory_loader, loader.strategy_loader, loader.vars_loader):
         list(plugins.all(class_only=True))
-
-    # runpy would ask Ansible's importer, which takes each path inside a collection for a directory.
-    site = importlib.util.spec_from_file_location("nodenet_site", preloading.SITE / "compile_cache.py")
-    site.loader.exec_module(importlib.util.module_from_spec(site))
 
     # Runs are short, and the garbage collector would copy the memory of each fork.
     gc.disable()
@@ -110,14 +107,27 @@ def _preload_collection() -> None:
     from ansible import constants
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
-    for package in ("module_utils", "plugin_utils.common", "plugin_utils.change"):
+    for package in ("module_utils", "modules", "plugin_utils.common", "plugin_utils.change"):
         preloading.import_package(package, without=("play_review", "command_review", "role_review", "role_task"))
     assert not [name for name in sys.modules if name.endswith(".play_review")], "it keeps the statistics of its run"
+    _load_plugins()
     _parse_roles()
+    preloading.cache_templates(Path(constants.DEFAULT_LOCAL_TMP, "templates"))
     agent_archive.archive_sha256()
     agent_archive.archive_as_text()
     # Each run also finds the modules that earlier runs have packed.
     Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").mkdir()
+
+
+def _load_plugins() -> None:
+    """Load the plugins that each worker would load for itself."""
+    from ansible.plugins import loader
+
+    loader.connection_loader.get("metal.nodenet.netns", class_only=True)
+    loader.connection_loader.get("local", class_only=True)
+    loader.shell_loader.get("sh")
+    for name in ("filter.core", "filter.mathstuff", "test.core", "test.files", "action.normal"):
+        importlib.import_module(f"ansible.plugins.{name}")
 
 
 def _parse_roles() -> None:

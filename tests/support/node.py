@@ -89,11 +89,10 @@ class Node:
 
     def add_interface(self, name: str, addresses: Sequence[str]) -> None:
         """Add an interface with these addresses, such as ``192.0.2.11/24``."""
-        self.ip("link", "add", name, "type", "veth", "peer", "name", name + "-far")
-        self.ip("link", "set", name + "-far", "up")
-        for address in addresses:
-            self.ip("addr", "add", address, "dev", name, *(["nodad"] if ":" in address else []))
-        self.ip("link", "set", name, "up")
+        commands = [f"link add {name} type veth peer name {name}-far", f"link set {name}-far up",
+                    *(f"addr add {address} dev {name} {'nodad' if ':' in address else ''}" for address in addresses),
+                    f"link set {name} up"]
+        _run(["ip", "-n", self.name, "-batch", "-"], "\n".join(commands))
 
     def tool(self, family: str, what: str = "") -> str:
         """Return the name of a tool, such as ``iptables-nft-save``."""

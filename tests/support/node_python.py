@@ -8,7 +8,7 @@ connects to this server (``site/sitecustomize.py``). A fork takes its namespaces
 streams, runs Ansible's unchanged script, and returns the exit code. If one of the two is killed, the other ends too.
 
 A Python with another path, privileges or limits runs its script itself. So does each one in a test with the marker
-``new_processes``, and in Molecule, the demo and the lab.
+``new_processes``, and in Molecule and the lab. ``Agent.run`` uses the server in the same way.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def serve(listener: socket.socket, archive: bytes) -> None:
             if os.fork() == 0:
                 try:
                     listener.close()
-                    _answer(client)
+                    _answer(client, archive)
                 except Exception:
                     traceback.print_exc()
                 finally:
@@ -86,22 +86,23 @@ def _import_archive(data: bytes) -> None:
     kept_code.read_bytecode = lambda sha256: {} if sha256 == own_hash else read_bytecode(sha256)
 
 
-def _answer(client: socket.socket) -> None:
+def _answer(client: socket.socket, archive: bytes) -> None:
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     pid, _user, _group = struct.unpack("3i", client.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     message, streams, _flags, _address = socket.recv_fds(client, 65536, 3)
     process = Path(f"/proc/{pid}")
-    if _restrictions(process) != _restrictions(Path("/proc/self")):
+    sys.argv[:] = os.fsdecode(message).split("\0")[:-1]
+    is_other_agent = sys.argv[0].endswith(".pyz") and Path(sys.argv[0]).read_bytes() != archive
+    if is_other_agent or _restrictions(process) != _restrictions(Path("/proc/self")):
         client.sendall(b"refused")
         return
+    _take_surroundings(process)
     # When the client ends, the kernel sends SIGIO, which ends this process.
     fcntl.fcntl(client, fcntl.F_SETOWN, os.getpid())
     fcntl.fcntl(client, fcntl.F_SETFL, os.O_ASYNC)
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)
-    _take_surroundings(process)
-    sys.argv[:] = os.fsdecode(message).split("\0")[:-1]
     code = _run_script(sys.argv[0])
     atexit._run_exitfuncs()
     sys.stdout.flush()
@@ -112,7 +113,7 @@ def _answer(client: socket.socket) -> None:
 def _restrictions(process: Path) -> list[object]:
     """Return the properties of a process that a fork does not take from its client."""
     status = re.findall(r"^(?:Uid|Gid|Umask|Cap\w+|NoNewPrivs|Seccomp):.*", (process / "status").read_text(), re.M)
-    links = [os.readlink(process / name) for name in ("ns/pid", "ns/user", "ns/uts")]
+    links = [os.readlink(process / name) for name in ("ns/user", "ns/uts")]
     root = (process / "root").stat()
     # The same program has other packages outside the virtual environment.
     python = (process / "cmdline").read_bytes().partition(b"\0")[0]
@@ -123,25 +124,39 @@ def _take_surroundings(process: Path) -> None:
     os.environ.clear()
     os.environb.update(entry.split(b"=", 1) for entry in (process / "environ").read_bytes().split(b"\0") if entry)
     tempfile.tempdir = None
-    for kind in ("net", "mnt"):
+    has_other_processes = os.readlink(process / "ns/pid") != os.readlink("/proc/self/ns/pid")
+    # The mount namespace comes last, because it can have another /proc.
+    directory = os.open(process / "cwd", os.O_PATH)
+    for kind in ("net", "pid", "mnt"):
         with open(process / "ns" / kind, "rb") as namespace:
             if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), 0) != 0:
                 raise OSError(ctypes.get_errno(), f"setns {namespace.name}")
-    os.chdir(process / "cwd")
+    os.chdir(directory)
+    os.close(directory)
+    # Only a new process enters a PID namespace.
+    if has_other_processes and os.fork():
+        os.wait()
+        os._exit(0)
 
 
-def _run_script(path: str) -> int:
-    """Run a file, or standard input if the path is empty. Return the exit code."""
+def _run_module(path: str) -> None:
     source = Path(path).read_bytes() if path else sys.stdin.buffer.read()
     if b"metal.nodenet.plugins.modules.run_code" not in source:
         # Other modules may need files that only their own zip file has.
         for name in [name for name in sys.modules if name.startswith("ansible")]:
             del sys.modules[name]
+    if path:
+        runpy.run_path(path, run_name="__main__")
+    else:
+        exec(compile(source, "<stdin>", "exec", dont_inherit=True), {"__name__": "__main__"})
+
+
+def _run_script(path: str) -> int:
+    """Run a file, or standard input if the path is empty. Return the exit code."""
     try:
-        if path:
-            runpy.run_path(path, run_name="__main__")
-        else:
-            exec(compile(source, "<stdin>", "exec", dont_inherit=True), {"__name__": "__main__"})
+        if path.endswith(".pyz"):
+            sys.exit(sys.modules["nodenet.module_utils.commands.cli"].main())
+        _run_module(path)
     except SystemExit as stop:
         if not isinstance(stop.code, str):
             return stop.code or 0

@@ -6,16 +6,22 @@
 from __future__ import annotations
 
 import functools
+import hashlib
 import importlib
+import marshal
 import os
 import socket
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Container
 from pathlib import Path
 
+import jinja2
+
 SITE = Path(__file__).parent / "site"
+PACKAGES = os.environ.get("PYTHONPATH", "")
 #: Whether the present test may use forks of processes that have imported the collection. See ``tests/conftest.py``.
 is_allowed = False
 
@@ -29,12 +35,30 @@ def import_package(name: str, without: Container[str] = ()) -> None:
             importlib.import_module(".".join([package, *path.relative_to(folder).with_suffix("").parts]))
 
 
+def cache_templates(folder: Path) -> None:
+    """Compile each Jinja template once, also across forks. Ansible compiles a template whenever it is used."""
+    folder.mkdir()
+    compile_template = jinja2.Environment.compile
+
+    def compile_once(jinja, source, *arguments, **options):
+        # What a backslash means depends on the place of a template.
+        if "\\" in str(source):
+            return compile_template(jinja, source, *arguments, **options)
+        settings = {name: value for name, value in vars(jinja).items() if isinstance(value, (str, bool))}
+        path = folder / hashlib.sha256(ascii((type(jinja), settings, source, arguments, options)).encode()).hexdigest()
+        if not path.exists():
+            own = path.with_suffix(f".{threading.get_native_id()}")
+            own.write_bytes(marshal.dumps(compile_template(jinja, source, *arguments, **options)))
+            own.replace(path)
+        return marshal.loads(path.read_bytes())
+
+    jinja2.Environment.compile = compile_once
+
+
 def node_environment(is_preloaded: bool, packages: str = "") -> dict[str, str]:
     """Return the variables with which Python starts quickly on a test node. ``packages`` replaces PYTHONPATH."""
-    environment = {"PYTHONPATH": f"{SITE}:{packages or os.environ.get('PYTHONPATH', '')}"}
-    if is_preloaded:
-        environment["TEST_PYTHON_SERVER"] = f"{_node_server()[0].name}/socket"
-    return environment
+    return {"PYTHONPATH": f"{SITE}:{packages or PACKAGES}".rstrip(":"),
+            "TEST_PYTHON_SERVER": f"{_node_server()[0].name}/socket" if is_preloaded else "/nonexistent"}
 
 
 @functools.cache

@@ -36,7 +36,7 @@ def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), m
     """
     paths = {}
     for name, documents in (("head", head), ("base", base), ("deleted", deleted)):
-        (folder / f"{name}.yml").write_text(yaml.safe_dump_all(documents))
+        (folder / f"{name}.yml").write_text(yaml.dump_all(documents, Dumper=yaml.CSafeDumper))
         paths[name] = [str(folder / f"{name}.yml")] if documents else []
     reader = PreviewInput(ManifestSources(paths["head"], paths["deleted"], "", paths["base"]))
     reader.read_manifests(None)

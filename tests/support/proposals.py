@@ -47,7 +47,7 @@ def proposed(folder, items, *applied, deleted=()):
     """Return the proposal for manifests, and check that it has not modified the cluster's objects."""
     paths = []
     for name, documents in (("applied.yml", applied), ("deleted.yml", deleted)):
-        (folder / name).write_text(yaml.safe_dump_all(documents))
+        (folder / name).write_text(yaml.dump_all(documents, Dumper=yaml.CSafeDumper))
         paths.append([str(folder / name)] if documents else [])
     original = copy.deepcopy(items)
     proposal = propose(items, read_manifests(*paths))
@@ -58,7 +58,7 @@ def proposed(folder, items, *applied, deleted=()):
 def compared(folder, items, base, head, **options):
     """Return the proposal for the change from one list of manifests to another."""
     for name, documents in (("base.yml", base), ("head.yml", head)):
-        (folder / name).write_text(yaml.safe_dump_all(documents))
+        (folder / name).write_text(yaml.dump_all(documents, Dumper=yaml.CSafeDumper))
     return propose(items, read_manifests([str(folder / "head.yml")], [], base=[str(folder / "base.yml")], **options))
 
 

@@ -67,15 +67,13 @@ def deep(levels: int) -> Any:
 
 # --- messages ---
 
-@pytest.mark.parametrize("value", [
-    "x" * 10_000_000, ["x" * 10_000_000], {"a": "\n" * 1000}, deep(100_000), 10 ** 5000, {"a": 10 ** 5000},
-    list(range(1_000_000)), b"x" * 1000, "\ud800", "\x1b[31m\u2028"],
-    ids=["text", "text in a list", "lines", "depth", "integer", "integer in a mapping", "list", "bytes", "half",
-         "escape"])
-def test_large_values_are_shortened_to_one_line(value: object) -> None:
-    text = short_repr(value)
-    assert len(text) <= 310
-    assert text.isprintable()
+def test_large_values_are_shortened_to_one_line() -> None:
+    """As parameters, the values would stay in memory and slow down each fork of the other tests."""
+    for value in ("x" * 10_000_000, ["x" * 10_000_000], {"a": "\n" * 1000}, deep(100_000), 10 ** 5000,
+                  {"a": 10 ** 5000}, list(range(1_000_000)), b"x" * 1000, "\ud800", "\x1b[31m\u2028"):
+        text = short_repr(value)
+        assert len(text) <= 310
+        assert text.isprintable()
 
 
 @pytest.mark.parametrize("value", ["a", "", "'", None, True, 1, -5, 1.5, [1, "a"], {"b": [1]}, (1, 2)])

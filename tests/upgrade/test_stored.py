@@ -110,6 +110,7 @@ def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
 
 
 @pytest.mark.slow
+@pytest.mark.new_processes
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
     old.reboot()
     old.agent.ok("restore")

@@ -22,8 +22,6 @@ from support.playbooks import run_playbook
 from support.reports import junit_outcomes
 from support.waiting import wait_until
 
-pytestmark = pytest.mark.new_processes
-
 #: Each healthy step must end within this limit on a busy machine.
 LIMIT = 20
 MESSAGE = (f"no answer within {LIMIT} seconds: a program or the connection hangs. If the host is only slow, raise "

@@ -125,6 +125,7 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shi
 @pytest.mark.parametrize("part", range(0, 8, 8 // sample_size(4, 8)))
 @pytest.mark.slow
 @pytest.mark.seeded
+@pytest.mark.new_processes
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
     """Kill the timer first, then the whole process group of the rollback."""
     old = prepare(agent)
@@ -174,7 +175,6 @@ def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent,
 
 @pytest.mark.slow
 @pytest.mark.parametrize("part", range(6))
-@pytest.mark.sampled(every=99)
 def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part: int) -> None:
     agent = nft_agent
     old = prepare(agent)

@@ -15,7 +15,6 @@ from pathlib import Path
 import pytest
 from support.fleet import TOP
 from support.manual_page import blocks_of, matches, with_outputs, wrong_outputs
-from support.preloading import node_environment
 
 PAGES = [
     "preview.md",
@@ -48,7 +47,7 @@ def test_the_guide_runs_as_written(tmp_path):
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
-    environment = {**os.environ, **node_environment(is_preloaded=False), "TMPDIR": str(tmp_path)}
+    environment = {**os.environ, "TMPDIR": str(tmp_path)}
     printed = subprocess.run([TOP / "tests/tools/check.sh", "demo"], env=environment,
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     lines = printed.stdout.splitlines()

@@ -35,6 +35,12 @@ def test_surroundings_output_and_exit_code_are_the_same(nft_node, tmp_path, end)
     assert results[0] == results[1]
 
 
+def test_the_fork_sees_the_processes_of_its_client(nft_node):
+    process = start(nft_node, True, "unshare", "--pid", "--fork", "--mount-proc")
+    script = f"{IS_FORK}import os; print(os.getpid(), *filter(str.isdigit, os.listdir('/proc')))"
+    assert process.communicate(script, timeout=120)[0] == "True\n2 1 2\n"
+
+
 @pytest.mark.parametrize("wrapper", ["prlimit --nofile=99", "setpriv --bounding-set=-net_admin", "unshare --uts"])
 def test_a_restricted_python_runs_its_script_itself(nft_node, wrapper):
     assert start(nft_node, True, *wrapper.split()).communicate(IS_FORK, timeout=120)[0] == "False\n"

@@ -1,13 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Makes Python start quickly on test nodes. Python imports this file at startup if PYTHONPATH has its folder."""
+"""Makes Python start quickly in tests. Python imports this file at startup if PYTHONPATH has its folder."""
 
 from __future__ import annotations
 
 import _socket
+import gc
 import os
 import sys
+import time
 
 
 def run_on_server() -> None:
@@ -25,8 +27,14 @@ def run_on_server() -> None:
         os._exit(int(answer))
 
 
-# Ansible gives Python a module on standard input, or as a file.
-if sys.argv == [""] or os.path.basename(sys.argv[0]).startswith("AnsiballZ_"):
+program = os.path.basename(sys.argv[0])
+# Ansible gives Python a module on standard input, or as a file. The third program is that of ``Agent.run``.
+if sys.argv == [""] or program.startswith("AnsiballZ_") or program == "sent.pyz":
     run_on_server()
+if program == "ansible-playbook":
+    # It would look for results 1,000 times in a second. No variable of the environment changes that.
+    time.sleep = lambda seconds, sleep=time.sleep: sleep(max(seconds, 0.01))
+# Imports create many objects and no garbage.
+gc.set_threshold(100_000)
 
 import compile_cache  # noqa: E402, F401

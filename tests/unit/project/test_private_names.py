@@ -26,7 +26,7 @@ def private_names(path):
 def test_no_plugin_imports_the_internal_package_of_ansible():
     """If Ansible moved a name in it, the plugin would fail to load."""
     assert [path for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
-            if "_internal" in private_names(path)] == []
+            if "_internal" in path.read_text() and "_internal" in private_names(path)] == []
 
 
 def test_each_private_name_is_listed():
