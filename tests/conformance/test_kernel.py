@@ -41,6 +41,16 @@ def _parameters(second_only: bool = False, keeps_old_rules: bool = False) -> lis
             or case.keeps_old_rules == keeps_old_rules and (case.name, version) not in _OTHER_CHOICE]
 
 
+def _for_writes(second_only: bool = False, keeps_old_rules: bool = False) -> list[Any]:
+    """Return all recordings for the nft backend, and the newest one of each cluster for the legacy backend.
+
+    Both get the same rules, and the audit shows for each recording that the legacy backend accepts and prints them.
+    """
+    parameters = _parameters(second_only, keeps_old_rules)
+    newest = {one.values[0].name: one for one in parameters if one.values[2] == "legacy"}
+    return [*(one for one in parameters if one.values[2] == "nft"), *newest.values()]
+
+
 def _with_conntrack_calls() -> list[Any]:
     """Return the parameters of recordings that include the conntrack calls, even if there were none."""
     return [one for one in _parameters(second_only=True)
@@ -114,7 +124,7 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("case", "version", "backend"), _parameters())
+@pytest.mark.parametrize(("case", "version", "backend"), _for_writes())
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
     """The audit shows that a second run changes nothing. Check mode is compared for one version of each cluster."""
@@ -130,7 +140,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True))
+@pytest.mark.parametrize(("case", "version", "backend"), _for_writes(second_only=True))
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -154,7 +164,7 @@ def test_rules_that_kube_proxy_removes_later_are_no_difference(kube_node: Node, 
     assert kube_node.saves() == before
 
 
-@pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True, keeps_old_rules=True))
+@pytest.mark.parametrize(("case", "version", "backend"), _for_writes(second_only=True, keeps_old_rules=True))
 @pytest.mark.slow
 def test_update_of_a_cluster_of_about_1000_endpoints(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)

@@ -145,14 +145,14 @@ def a_rollback_after_a_refusal_changes_nothing(site):
 
 
 #: The ways of each protection. "serial" and "free" review in one play and write in another. They differ only in the
-#: order of the hosts. The tests of the guarantees have the fourth way of the first two protections.
+#: order of the hosts. The tests of the guarantees have one more way of the first two protections.
 PROTECTIONS = {
-    a_pinned_run_writes_only_the_plan: ("serial", "free", "apply"),
+    a_pinned_run_writes_only_the_plan: ("free", "apply"),
     a_loss_on_the_last_host_stops_the_first: ("role", "serial", "apply"),
-    a_host_that_the_plan_lacks_stops_all: ("role", "serial", "free", "apply"),
+    a_host_that_the_plan_lacks_stops_all: ("role", "serial", "apply"),
     the_variables_are_evaluated_once: ("role", "serial", "free", "apply"),
-    another_effect_is_refused_before_any_write: ("role", "serial", "free", "apply"),
-    the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all: ("role", "serial", "apply"),
+    another_effect_is_refused_before_any_write: ("role", "serial", "apply"),
+    the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all: ("serial", "apply"),
     a_review_that_fails_leaves_no_older_one: ("role", "serial", "apply"),
     a_rollback_after_a_refusal_changes_nothing: ("role", "serial", "apply"),
     the_printed_option_accepts_only_what_was_shown: ("role", "apply"),

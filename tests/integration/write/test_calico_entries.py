@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import write_runtime_file
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
+from fuzz.budget import sample_size
 from support.calico_agent import RECORDING, both_dataplanes, load_felix, recorded_objects
 from support.calico_nftables import blocks
 from support.entries import OPTION, assert_has, flush, mapping, pool, single, task
@@ -62,7 +63,8 @@ def one():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.seeded
+@pytest.mark.parametrize("seed", range(sample_size(1, 4)))
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
 def test_random_tasks_give_the_rules_of_one_task(one, module, seed):
     chance = random.Random(f"{OPTION[module]} {seed}")

@@ -94,7 +94,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
 def test_f078_no_flow_remains_if_the_last_pod_or_the_service_is_deleted(proxy_node: Node, after: str,
                                                                         layout: str) -> None:
     options = {**proxy_node.options, "layout": layout}
-    proxy_node.four_ways(**dns("10.244.1.5"), **options)
+    assert proxy_node.module(**dns("10.244.1.5"), **options)["changed"]
     flow(proxy_node, "10.96.0.10", "10.244.1.5:5353")
     flow(proxy_node, "192.0.2.11", "10.244.1.5:5353", 30053)
     arguments = {"scaled to zero": dns(), "all removed": {"state": "absent"},

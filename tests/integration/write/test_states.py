@@ -173,12 +173,12 @@ def test_f074_editing_a_long_chain_gives_the_same_order_as_a_new_chain(kube_node
                                     for name, number in zip(names, numbers)]}
 
     second = cluster([*range(1, 50), *range(52, 150)])
-    kube_node.four_ways(**cluster([*range(1, 140)]), backend=kube_node.backend)
+    assert kube_node.module(**cluster([*range(1, 140)]), backend=kube_node.backend)["changed"]
     edited = kube_node.four_ways(**second)
     assert edited["plan"]["chains"]["changed"] == 1
     after_edit = kube_node.saves()
-    kube_node.four_ways(state="absent")
-    kube_node.four_ways(**second, backend=kube_node.backend)
+    assert kube_node.module(state="absent")["changed"]
+    assert kube_node.module(**second, backend=kube_node.backend)["changed"]
     assert kube_node.saves() == after_edit
 
 

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect, single
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_targets import ACCEPT
+from fuzz.budget import fuzzed
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -106,6 +107,7 @@ def _fate_in(shares: Shares, source: tuple[int, ...]) -> dict[tuple[object, ...]
 
 
 # The same rules in each run.
+@fuzzed(0.5)
 @given(_changed())
 @pytest.mark.slow
 def test_it_agrees_with_traces_of_all_packets(tables: tuple[dict[str, Table], dict[str, Table]]) -> None:
