@@ -31,7 +31,9 @@ fi
 fast_checks() {
     section 'ruff: style and likely mistakes in Python files'
     ruff check --output-format concise .
-    # Each check uses one core, so the longest runs beside the others.
+    # Each check uses one core, so the longest ones run beside the others.
+    (for pages in role plugin findings; do python "tests/tools/${pages}_docs.py" --check; done) >"$work/pages" 2>&1 &
+    pages_process=$!
     # It checks the plugins by their names in the collection, which they use to import each other.
     (cd "$VENV/collections" && MYPYPATH=. exec mypy --config-file "$top/pyproject.toml" --cache-dir "$top/.mypy_cache" \
         -p ansible_collections.metal.nodenet.plugins) >"$work/mypy" 2>&1 &
@@ -42,9 +44,7 @@ fast_checks() {
     section 'yamllint: style of YAML files'
     yamllint --strict .
     section 'role_docs.py, plugin_docs.py, findings_docs.py: the generated pages are up to date'
-    python tests/tools/role_docs.py --check
-    python tests/tools/plugin_docs.py --check
-    python tests/tools/findings_docs.py --check
+    wait "$pages_process" || { cat "$work/pages"; exit 1; }
     section 'mypy: types in plugins/'
     wait "$mypy_process" || { cat "$work/mypy"; exit 1; }
     cat "$work/mypy"

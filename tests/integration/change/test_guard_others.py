@@ -93,6 +93,7 @@ def test_a_rollback_ignores_rules_of_modules_that_did_not_write(agent: Agent) ->
             assert ours not in agent.node.save("ipv4")
 
 
+@pytest.mark.slow
 def test_a_rollback_keeps_and_reports_a_set_that_a_foreign_rule_uses(agent: Agent) -> None:
     agent.armed()
     run(agent, calico_masq, **MASQ)

@@ -182,6 +182,7 @@ def test_each_of_many_losses_has_its_name(nodes):
     assert [text.partition(",")[0] for text in fleet.warnings] == ["'shop/typo' is accepted"]
 
 
+@pytest.mark.slow
 def test_a_pinned_plan_limits_what_a_name_accepts(nodes):
     def judged(planned, applied):
         keys = nodes.fleet(nodes.plans(planned)).losses

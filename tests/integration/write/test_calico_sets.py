@@ -167,6 +167,7 @@ def test_f086_more_members_than_maxelem_are_refused(nft_node: Node) -> None:
             assert everything(nft_node) == before
 
 
+@pytest.mark.slow
 def test_f088_set_that_a_foreign_rule_uses_is_kept(kube_node: Node) -> None:
     prepare(kube_node, calico_masq, **MASQ)
     kube_node.iptables("-N", "R")

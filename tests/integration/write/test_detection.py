@@ -181,6 +181,7 @@ def test_the_default_node_port_address_of_a_stopped_proxy_in_nftables_mode_is_no
     ("nftables", None, False), ("iptables", None, False),
     # This ConfigMap would open node ports on all addresses, so the node keeps its networks.
     ("iptables", [], False)])
+@pytest.mark.sampled(every=5)
 def test_a_former_address_in_the_rules_does_not_overrule_the_cluster(
     nft_node: Node, tmp_path: Path, mode: str, configured: list[str] | None, follows: bool
 ) -> None:

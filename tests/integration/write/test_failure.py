@@ -143,6 +143,7 @@ def test_f022_a_run_plans_again_if_a_chain_disappeared_before_it_wrote(kube_node
     assert not kube_node.module(check=True, **LARGER)["changed"]
 
 
+@pytest.mark.slow
 def test_with_expect_plan_a_run_does_not_plan_again(kube_node: Node, shims: Shims) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
     svc = remove_chain_before_first_write(kube_node, shims)

@@ -148,6 +148,7 @@ def test_chains_and_jumps_of_another_kube_proxy_version_are_removed(kube_node: N
     assert kube_node.save("ipv4").count("-j KUBE-PROXY-FIREWALL") == 3
 
 
+@pytest.mark.slow
 def test_chains_of_the_kubelet_stay_after_removal(kube_node: Node) -> None:
     kube_node.load("ipv4", "*mangle\n:KUBE-IPTABLES-HINT - [0:0]\n:KUBE-KUBELET-CANARY - [0:0]\nCOMMIT\n")
     kube_node.four_ways(**CLUSTER)

@@ -49,6 +49,7 @@ def missing_packages(result: dict[str, Any]) -> list[str]:
 @pytest.mark.parametrize(("arguments", "commands", "packages"), [
     (MASQ, IPTABLES, ["ipset"]), (MASQ, [], ["iptables", "ipset"]), (SERVICES, [], ["iptables"]),
     ({**SERVICES, "mode": "nftables"}, [], ["nftables"]), ({**MASQ, "dataplane": "nftables"}, [], ["nftables"])])
+@pytest.mark.sampled(every=5)
 def test_check_mode_shows_what_it_will_show_with_the_commands(
         nft_node: Node, tmp_path: Path, arguments: dict[str, Any], commands: list[str], packages: list[str],
         remember: bool) -> None:

@@ -83,6 +83,7 @@ def test_a_file_that_cannot_be_trusted_is_replaced(host, folder, fault):
 
 
 @pytest.mark.parametrize("fault", ["writable", "other owner"])
+@pytest.mark.sampled(every=2)
 def test_a_folder_that_others_can_write_is_not_used(host, folder, fault):
     run(host, sends=True)
     FAULTS[fault](folder)

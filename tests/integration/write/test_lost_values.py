@@ -215,6 +215,7 @@ def test_each_value_at_each_depth_can_be_lost(applied, name, variable):
     (0, "spec", "loadBalancerSourceRanges"), (0, "metadata", "namespace"), (0, "status"), (1, "endpoints"),
     (1, "endpoints", 1, "conditions", "ready"), (1, "ports", 0, "name"), (2, "spec", "natOutgoing"),
     (3, "spec", "floatingIPs"), (7, "metadata", "annotations")], ids=str)
+@pytest.mark.sampled(every=5)
 def test_a_value_in_the_cluster_objects_can_be_lost(applied, path):
     role, inventory = applied("objects"), INVENTORIES["objects"]
     assert not fault_of(role, role.options(inventory), replaced(inventory, (OBJECTS, *path), None), OBJECTS)
@@ -293,6 +294,7 @@ def test_an_export_of_the_api_server_has_no_blanks(export):
 
 @pytest.mark.parametrize("export", ["cases/r011/cluster.json", "calico_clusters/p04-admin-deny/cluster.json"])
 @pytest.mark.parametrize("as_inventory", [in_variables, lambda objects: {OBJECTS: objects}], ids=["inline", "objects"])
+@pytest.mark.sampled(every=4)
 def test_an_export_with_moved_pods_passes_with_and_without_a_record(role, export, as_inventory):
     objects = json.loads((CONFORMANCE / export).read_text())["items"]
     settings = {"node_calico_nat": False, "node_remember": False, "node_families": ["ipv4"]}
@@ -315,6 +317,7 @@ def test_the_empty_name_of_a_port_is_a_value(role):
         "kube_nat_endpoint_slices[0].ports[0].name is null")
 
 
+@pytest.mark.slow
 def test_a_null_that_never_had_a_value_stops_no_removal(role):
     nulls = {"kube_nat_allowed_external_ips": None, "kube_nat_nodeport_addresses": None, f"{MAPPINGS}__web": None,
              "node_cluster": "cluster.json", POOLS: None, "calico_nat_host_ips": False, "node_zone": None}
@@ -364,6 +367,7 @@ def test_the_api_server_has_null_for_no_endpoints(role):
     ("service_loop_block", {"cidrs": ["10.96.0.0/12"]},
      {"bgp_configuration": calico("BGPConfiguration", "default", serviceExternalIPs=[{"cidr": "203.0.113.1/24"}])},
      "bgp_configuration: spec.serviceExternalIPs[0].cidr: '203.0.113.1/24' has host")])
+@pytest.mark.sampled(every=5)
 def test_a_task_keeps_the_rules_also_of_an_earlier_release(role, module, written, lost, name):
     def run(arguments):
         arguments = {**arguments, "state_dir": str(role.folder / "state")}

@@ -171,6 +171,7 @@ def test_the_plan_has_a_hash_and_a_cause(nft_node: Node, modes: tuple[str, str])
     apply(nft_node, new, expect_plan=predicted["plan_sha256"])
 
 
+@pytest.mark.sampled(every=2)
 def test_a_failed_removal_restores_the_old_mode(kube_node: Node, modes: tuple[str, str], shims: Shims) -> None:
     old, new = modes
     apply(kube_node, old)

@@ -22,6 +22,7 @@ def start(node, is_preloaded, *wrapper, **options):
 
 
 @pytest.mark.parametrize("end", ["", "sys.exit(3)", "sys.exit('text')", "1 / 0", "os.kill(os.getpid(), 9)"])
+@pytest.mark.sampled(every=5)
 def test_surroundings_output_and_exit_code_are_the_same(nft_node, tmp_path, end):
     script = IS_FORK + ("import os; print(os.readlink('/proc/self/ns/net'), sorted(os.listdir('/sys/class/net')), "
                         f"os.getcwd(), os.environ['GIVEN'], flush=True)\n{end}")

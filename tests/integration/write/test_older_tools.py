@@ -157,6 +157,7 @@ def test_the_sets_of_an_earlier_release_are_repaired(nft_node: Node, task: dict[
     assert sorted(ruleset(nft_node).splitlines()) == before
 
 
+@pytest.mark.slow
 def test_a_repair_keeps_clients_and_foreign_rules_and_comes_with_other_changes(nft_node: Node) -> None:
     for task in (PROXY, MASQ):
         write(nft_node, **task)
@@ -275,6 +276,7 @@ def without_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @BOTH
 @pytest.mark.usefixtures("without_namespaces")
+@pytest.mark.sampled(every=2)
 def test_without_a_safe_form_nothing_is_written(nft_node: Node, task: dict[str, Any]) -> None:
     plan = nft_node.module(check=True, environment=environment(NEWER), **task)
     assert [warning for warning in plan["warnings"] if "would fail before it writes" in warning]

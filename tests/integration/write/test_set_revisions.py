@@ -68,6 +68,7 @@ def test_new_and_swapped_sets_are_readable_at_each_step(nft_node: Node, shims: S
     assert unreadable(nft_node) == []
 
 
+@pytest.mark.slow
 def test_a_set_of_an_earlier_release_is_replaced_under_its_rules(nft_node: Node) -> None:
     as_earlier_release(nft_node)
     before = everything(nft_node)

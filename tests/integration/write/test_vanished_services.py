@@ -67,6 +67,7 @@ def reboot(node):
 
 @pytest.mark.parametrize(("source", "rest", "vanished"), [
     ("sent", SHOP, f"{NO_API} and {NO_DNS}"), ("inline", [*API, *SHOP], NO_DNS), ("remote_src", [*DNS, *SHOP], NO_API)])
+@pytest.mark.sampled(every=3)
 def test_the_run_fails_until_it_is_overruled(nft_node, given, source, rest, vanished):
     write(nft_node, **given(ALL, source))
     assert_refused(nft_node, vanished, **given(rest, source))
@@ -79,6 +80,7 @@ def test_the_run_fails_until_it_is_overruled(nft_node, given, source, rest, vani
 @pytest.mark.parametrize("dns", [
     pytest.param(DNS, id="ipv4"),
     pytest.param([service("kube-dns", "kube-system", clusterIP="fd00:96::a")], id="ipv6 without endpoints")])
+@pytest.mark.sampled(every=5)
 def test_the_rules_alone_tell_what_the_node_had(nft_node, given, old_mode, new_mode, dns):
     # The file is overwritten, so the node knows as little about it as about the input of a kube-proxy.
     write(nft_node, mode=old_mode, **given([*dns, *SHOP], "remote_src"))
@@ -86,6 +88,7 @@ def test_the_rules_alone_tell_what_the_node_had(nft_node, given, old_mode, new_m
 
 
 @pytest.mark.parametrize("source", ["sent", "inline", "remote_src"])
+@pytest.mark.sampled(every=3)
 def test_the_last_applied_configuration_counts_after_a_reboot(nft_node, given, source):
     write(nft_node, remember=True, **given(ALL, source))
     reboot(nft_node)

@@ -63,6 +63,7 @@ def _damaged(table: NftTable) -> Iterator[tuple[object, NftTable | None]]:
 
 
 @pytest.mark.parametrize("spec", _SPECS)
+@pytest.mark.sampled(every=5)
 def test_endpoints_and_services_come_and_go(version: str, spec: str) -> None:
     tables = [_table(version, spec, pods) for pods in (None, [], _PODS[:1], _PODS[1:], _PODS)]
     flushed = dict.fromkeys(tables[-1].chains, NftChain())

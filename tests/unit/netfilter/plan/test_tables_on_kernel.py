@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 from random import Random
 
 import pytest
@@ -39,6 +40,7 @@ def _tables(real: Node) -> Tables:
 
 
 @pytest.mark.parametrize("seed", range(12))
+@pytest.mark.sampled(every=5)
 def test_plan_and_undo_have_the_same_result_on_a_kernel_and_in_the_model(real: Node, seed: int) -> None:
     case = random_case(Random(seed))
     real.load("ipv4", EMPTY, flush=True)
@@ -66,7 +68,8 @@ def _is_exact(seed: int) -> bool:
         *(write.chain.rules for write in table.writes), *(edit.after for edit in table.edits)) for rule in rules)
 
 
-@pytest.mark.parametrize("seed", [*range(10), *list(filter(_is_exact, range(1000)))[:20]])
+@pytest.mark.parametrize("seed", [*range(10), *islice(filter(_is_exact, range(1000)), 20)])
+@pytest.mark.sampled(every=5)
 def test_expected_save_matches_only_the_planned_state(real: Node, seed: int) -> None:
     pick = Random(seed)
     case = random_case(pick)
