@@ -94,8 +94,9 @@ def _preload() -> None:
     import netaddr  # noqa: F401
     from ansible.plugins import loader
 
+    # Not the vars plugins: Ansible would take them for set up, and read no host_vars and group_vars.
     for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader, loader.callback_loader,
-                    loader.inventory_loader, loader.strategy_loader, loader.vars_loader):
+                    loader.inventory_loader, loader.strategy_loader):
         list(plugins.all(class_only=True))
 
     # Runs are short, and the garbage collector would copy the memory of each fork.

@@ -17,6 +17,7 @@ import yaml
 from support.fleet import TOP, cluster
 from support.node import node
 from support.playbooks import PlaybookRun
+from support.preloading import node_environment
 
 OLDEST = re.search(r"\d+\.\d+", yaml.safe_load((TOP / "meta/runtime.yml").read_text())["requires_ansible"])[0]
 #: That of Ubuntu 24.04. It knows neither ``break_when`` nor the option ``public`` of ``import_role``.
@@ -36,7 +37,7 @@ def run(version: str, folder: Path, program: str, *arguments: str) -> PlaybookRu
     packages = subprocess.run([sys.executable, TOP / "tests/tools/other_ansible.py", version], check=True, text=True,
                               stdout=subprocess.PIPE).stdout.strip()
     done = subprocess.run([sys.executable, f"{packages}/bin/{program}", *arguments], cwd=folder, text=True,
-                          env={**os.environ, **KUBESPRAY, "PYTHONPATH": f"{TOP}/tests/support/site:{packages}"},
+                          env={**os.environ, **KUBESPRAY, **node_environment(False, packages)},
                           stdin=subprocess.DEVNULL, capture_output=True, check=False)
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 

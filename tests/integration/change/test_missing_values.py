@@ -20,6 +20,7 @@ from support.calico import remove_link_local_addresses
 from support.fleet import TOP, Fleet, cluster, make_nodes
 from support.list_options import LIST_OPTIONS, VALUES, is_refused
 from support.playbooks import PlaybookRun
+from support.preloading import node_environment
 from support.user_repository import write_files
 
 pytestmark = pytest.mark.slow
@@ -108,8 +109,7 @@ def run_with(version, fleet, *arguments):
     packages = subprocess.run([sys.executable, TOP / "tests/tools/other_ansible.py", version], check=True, text=True,
                               stdout=subprocess.PIPE).stdout.strip()
     done = subprocess.run([sys.executable, f"{packages}/bin/ansible-playbook", "-i", "inventory.yml", *arguments],
-                          env={**os.environ, "PYTHONPATH": f"{TOP}/tests/support/site:{packages}",
-                               "ANSIBLE_PIPELINING": "true"},
+                          env={**os.environ, **node_environment(False, packages), "ANSIBLE_PIPELINING": "true"},
                           cwd=fleet.folder, text=True, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 

@@ -15,6 +15,7 @@ import pytest
 from support.calico import remove_link_local_addresses
 from support.fleet import Fleet, cluster
 from support.playbooks import PlaybookRun
+from support.preloading import node_environment
 
 pytestmark = pytest.mark.slow
 TOP = Path(__file__).parents[3]
@@ -64,7 +65,7 @@ def copy_of_collection(folder):
 def run_in_copy(folder, playbook, *options, **variables):
     """Start a new process, because Ansible reads the path of the collections only once."""
     environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(folder / "collections"),
-                   "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false"}
+                   "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false", **node_environment(is_preloaded=False)}
     done = subprocess.run(
         ["ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{playbook}", *options, "-e", json.dumps(variables)],
         cwd=folder, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=240, check=False)
