@@ -41,8 +41,8 @@ def cache_templates(folder: Path) -> None:
     compile_template = jinja2.Environment.compile
 
     def compile_once(jinja, source, *arguments, **options):
-        # What a backslash means depends on the place of a template.
-        if "\\" in str(source):
+        # A backslash depends on the place of a template. ansible-core 2.18 calls some filters while it compiles.
+        if "\\" in str(source) or (jinja.optimized and jinja.__class__ is not jinja2.Environment):
             return compile_template(jinja, source, *arguments, **options)
         settings = {name: value for name, value in vars(jinja).items() if isinstance(value, (str, bool))}
         path = folder / hashlib.sha256(ascii((type(jinja), settings, source, arguments, options)).encode()).hexdigest()
