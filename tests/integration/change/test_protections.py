@@ -147,7 +147,7 @@ def a_rollback_after_a_refusal_changes_nothing(site):
 #: The ways of each protection. "serial" and "free" review in one play and write in another. They differ only in the
 #: order of the hosts. The tests of the guarantees have one more way of the first two protections.
 PROTECTIONS = {
-    a_pinned_run_writes_only_the_plan: ("free", "apply"),
+    a_pinned_run_writes_only_the_plan: ("serial", "free", "apply"),
     a_loss_on_the_last_host_stops_the_first: ("role", "serial", "apply"),
     a_host_that_the_plan_lacks_stops_all: ("role", "serial", "apply"),
     the_variables_are_evaluated_once: ("role", "serial", "free", "apply"),
