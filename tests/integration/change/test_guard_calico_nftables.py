@@ -48,8 +48,7 @@ def agent(nft_agent):
     return nft_agent
 
 
-@pytest.mark.parametrize("how", ["playbook", *(pytest.param(how, marks=pytest.mark.slow)
-                                               for how in ("agent", "timer", "confirmed"))])
+@pytest.mark.parametrize("how", ["playbook", "agent", "timer", "confirmed"])
 @pytest.mark.slow
 def test_the_tables_of_felix_are_restored_and_its_rules_are_never_written(agent, how):
     load_felix(agent.node)

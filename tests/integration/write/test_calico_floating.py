@@ -216,7 +216,7 @@ def test_only_flows_of_changed_floating_ips_are_deleted(kube_node: Node, change:
     assert flows(kube_node) == listed(*remaining)
 
 
-@pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.slow
 def test_only_untranslated_udp_flows_to_a_new_floating_ip_are_deleted(nft_node: Node, dataplane: str) -> None:
     prepare(nft_node, floating_ip, **ONE, dataplane=dataplane)

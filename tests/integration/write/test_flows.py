@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables i
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from support.agent import Agent
 from support.builders import endpoint_slice, service
-from support.calico import MASQ
+from support.calico import MASQ, changed
 from support.flows import listed_flows, make_flow
 from support.node import Node
 from support.pod_network import PodNetwork
@@ -94,7 +94,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
 def test_f078_no_flow_remains_if_the_last_pod_or_the_service_is_deleted(proxy_node: Node, after: str,
                                                                         layout: str) -> None:
     options = {**proxy_node.options, "layout": layout}
-    assert proxy_node.module(**dns("10.244.1.5"), **options)["changed"]
+    assert changed(proxy_node, **dns("10.244.1.5"), **options)
     flow(proxy_node, "10.96.0.10", "10.244.1.5:5353")
     flow(proxy_node, "192.0.2.11", "10.244.1.5:5353", 30053)
     arguments = {"scaled to zero": dns(), "all removed": {"state": "absent"},

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import BATCH
 from support.builders import endpoint_slice, port_chain, service
+from support.calico import changed
 from support.node import Node
 from support.shims import Shims
 
@@ -173,12 +174,12 @@ def test_f074_editing_a_long_chain_gives_the_same_order_as_a_new_chain(kube_node
                                     for name, number in zip(names, numbers)]}
 
     second = cluster([*range(1, 50), *range(52, 150)])
-    assert kube_node.module(**cluster([*range(1, 140)]), backend=kube_node.backend)["changed"]
+    assert changed(kube_node, **cluster([*range(1, 140)]), backend=kube_node.backend)
     edited = kube_node.four_ways(**second)
     assert edited["plan"]["chains"]["changed"] == 1
     after_edit = kube_node.saves()
-    assert kube_node.module(state="absent")["changed"]
-    assert kube_node.module(**second, backend=kube_node.backend)["changed"]
+    assert changed(kube_node, state="absent")
+    assert changed(kube_node, **second, backend=kube_node.backend)
     assert kube_node.saves() == after_edit
 
 
