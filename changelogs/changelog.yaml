@@ -2059,3 +2059,10 @@ releases:
       - pins.yml
       - surroundings.yml
     release_date: '2027-01-01'
+  0.9.0:
+    changes:
+      release_summary: The role keeps an ordinary host working, and a review is built
+        for a fleet.
+    fragments:
+      - 0.9.0.yml
+    release_date: '2027-01-02'

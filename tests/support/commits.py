@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 #: Tests of an upgrade under traffic start with this release.
-PREVIOUS_RELEASE = "51e9a74a"
+PREVIOUS_RELEASE = "eea313b5"
 _TOP = Path(__file__).resolve().parents[2]
 
 
