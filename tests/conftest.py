@@ -53,7 +53,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Let the plays of writing and reviewing share their imports."""
     has_many_plays = item.nodeid.startswith(("tests/integration/write/", "tests/integration/change/", "tests/upgrade/"))
-    preloading.is_allowed = has_many_plays and not item.get_closest_marker("new_processes")
+    preloading.is_allowed = preloading.HAS_PATCHES and has_many_plays and not item.get_closest_marker("new_processes")
     # For the programs that a test starts by itself.
     os.environ.pop("TEST_PYTHON_SERVER", None)
     os.environ["PYTHONPATH"] = preloading.PACKAGES

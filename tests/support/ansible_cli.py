@@ -5,6 +5,7 @@
 
 Most plays of the tests take less time than it takes to import Ansible. So a server process imports Ansible once, and
 each run is a fork of the server. If ``preloading.py`` allows it, the server has also imported the collection.
+With ``NODENET_NO_PATCHES``, each run is a new process.
 """
 
 from __future__ import annotations
@@ -35,6 +36,10 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
     ``environment`` has additional variables. For settings that Ansible reads when it is imported, such as
     ``ANSIBLE_FORKS``, use an option instead. ``collections``: where Ansible finds another version of the collection.
     """
+    if not preloading.HAS_PATCHES:
+        return subprocess.run([Path(sys.executable).with_name(program), *arguments], cwd=folder, check=False,
+                              env={**_environment(collections), **(environment or {})}, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True)
     with tempfile.TemporaryFile("w+") as stdout, tempfile.TemporaryFile("w+") as stderr:
         is_preloaded = preloading.is_allowed and not collections
         request = {"argv": [program, *arguments], "folder": str(folder or Path.cwd()),
@@ -55,15 +60,19 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
         return subprocess.CompletedProcess([program, *arguments], code, stdout.read(), stderr.read())
 
 
-@functools.cache
-def _server(collections: str, is_preloaded: bool) -> subprocess.Popen[str]:
-    """Start the server. It ends with this process, when its standard input is closed."""
+def _environment(collections: str) -> dict[str, str]:
     environment = {**os.environ, **preloading.node_environment(is_preloaded=False)}
     if collections:
         environment["ANSIBLE_COLLECTIONS_PATH"] = f"{collections}:{sys.prefix}/collections"
+    return environment
+
+
+@functools.cache
+def _server(collections: str, is_preloaded: bool) -> subprocess.Popen[str]:
+    """Start the server. It ends with this process, when its standard input is closed."""
     return subprocess.Popen([sys.executable, "-m", __name__, json.dumps(is_preloaded)], cwd=Path(__file__).parents[1],
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True,
-                            env=environment)
+                            env=_environment(collections))
 
 
 def _serve(is_preloaded: bool) -> None:

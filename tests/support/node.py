@@ -31,7 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.ansible_versions import patch_module_args
-from support.preloading import import_package
+from support.preloading import HAS_PATCHES, import_package
 
 _CLONE_NEWNET = 0x40000000
 _COUNTERS = re.compile(r"\[\d+:\d+\]")
@@ -243,8 +243,9 @@ def node(backend: str = "nft", mode: str = "iptables") -> Iterator[Node]:
 
 
 def _run_module(module: ModuleType, check: bool, arguments: Mapping[str, Any]) -> None:
-    # The tests import Ansible's controller code, which would send warnings to its display.
-    AnsibleModule.warn = lambda _self, text, **_options: print(_WARNING + json.dumps(text))
+    if HAS_PATCHES:
+        # The tests import Ansible's controller code, which would send Ansible's own warnings to its display.
+        AnsibleModule.warn = lambda _self, text, **_options: print(_WARNING + json.dumps(text))
     with patch_module_args({**arguments, "_ansible_check_mode": check, "_ansible_diff": True}):
         module.main()
 

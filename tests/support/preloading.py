@@ -22,6 +22,8 @@ import jinja2
 
 SITE = Path(__file__).parent / "site"
 PACKAGES = os.environ.get("PYTHONPATH", "")
+#: Whether the test support may patch Python, Jinja and Ansible. See "The cost of tests" in CONTRIBUTING.md.
+HAS_PATCHES = not os.environ.get("NODENET_NO_PATCHES")
 #: Whether the present test may use forks of processes that have imported the collection. See ``tests/conftest.py``.
 is_allowed = False
 
@@ -37,6 +39,8 @@ def import_package(name: str, without: Container[str] = ()) -> None:
 
 def cache_templates(folder: Path) -> None:
     """Compile each Jinja template once, also across forks. Ansible compiles a template whenever it is used."""
+    if not HAS_PATCHES:
+        return
     folder.mkdir()
     compile_template = jinja2.Environment.compile
 
@@ -57,6 +61,8 @@ def cache_templates(folder: Path) -> None:
 
 def node_environment(is_preloaded: bool, packages: str = "") -> dict[str, str]:
     """Return the variables with which Python starts quickly on a test node. ``packages`` replaces PYTHONPATH."""
+    if not HAS_PATCHES:
+        return {"PYTHONPATH": packages or PACKAGES}
     return {"PYTHONPATH": f"{SITE}:{packages or PACKAGES}".rstrip(":"),
             "TEST_PYTHON_SERVER": f"{_node_server()[0].name}/socket" if is_preloaded else "/nonexistent"}
 

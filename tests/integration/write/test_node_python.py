@@ -10,8 +10,9 @@ import subprocess
 import sys
 
 import pytest
-from support.preloading import node_environment
+from support.preloading import HAS_PATCHES, node_environment
 
+pytestmark = pytest.mark.skipif(not HAS_PATCHES, reason="these are the tests of a patch")
 IS_FORK = "import sys; print('nodenet' in sys.modules, flush=True)\n"
 
 

@@ -27,14 +27,15 @@ def run_on_server() -> None:
         os._exit(int(answer))
 
 
-program = os.path.basename(sys.argv[0])
-# Ansible gives Python a module on standard input, or as a file. The third program is that of ``Agent.run``.
-if sys.argv == [""] or program.startswith("AnsiballZ_") or program == "sent.pyz":
-    run_on_server()
-if program == "ansible-playbook":
-    # It would look for results 1,000 times in a second. No variable of the environment changes that.
-    time.sleep = lambda seconds, sleep=time.sleep: sleep(max(seconds, 0.01))
-# Imports create many objects and no garbage.
-gc.set_threshold(100_000)
+if not os.environ.get("NODENET_NO_PATCHES"):
+    program = os.path.basename(sys.argv[0])
+    # Ansible gives Python a module on standard input, or as a file. The third program is that of ``Agent.run``.
+    if sys.argv == [""] or program.startswith("AnsiballZ_") or program == "sent.pyz":
+        run_on_server()
+    if program == "ansible-playbook":
+        # It would look for results 1,000 times in a second. No variable of the environment changes that.
+        time.sleep = lambda seconds, sleep=time.sleep: sleep(max(seconds, 0.01))
+    # Imports create many objects and no garbage.
+    gc.set_threshold(100_000)
 
-import compile_cache  # noqa: E402, F401
+    import compile_cache  # noqa: F401
