@@ -41,14 +41,14 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport PYTHONUNBUFFERED
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test slow slow-changed test-all lint molecule acceptance acceptance-changed matrix versions lab vm live record mutations fuzz bench setup clean
+.PHONY: help demo test slow slow-sample test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Review, apply and roll back a change on two simulated nodes. 2 minutes, needs root"
 	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
 	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
-	@echo "                Run some: AREA=write,change"
+	@echo "                Run some: AREA=write,change. \"make slow-sample\" runs those of CI"
 	@echo "make lint       Run all static checks: style, types, documentation, build"
 	@echo "make test-all   Run all areas, platforms and versions: not vm, fuzz and bench. Many hours, needs root and micromamba"
 	@echo
@@ -89,10 +89,9 @@ slow:
 	@$(TOP)/tests/tools/setup.sh slow
 	@$(TOP)/tests/tools/check.sh slow $(AREA)
 
-# The last step of .ci/run
-slow-changed:
+slow-sample:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/check.sh changed
+	@$(TOP)/tests/tools/check.sh sample $(AREA)
 
 test-all:
 	@$(TOP)/.ci/run all
@@ -109,11 +108,7 @@ molecule:
 acceptance:
 	@$(TOP)/tests/tools/setup.sh slow
 	@$(TOP)/playbooks/molecule/containers/image/build.sh bookworm >/dev/null
-	@$(VENV)/bin/pytest -q $(TOP)/tests/acceptance
-
-# For .ci/run
-acceptance-changed:
-	@target=$$(python $(TOP)/tests/tools/areas.py acceptance) && { [ -z "$$target" ] || $(MAKE) -C $(TOP) $$target; }
+	@$(VENV)/bin/pytest -q $(addprefix $(TOP)/,$(or $(TESTS),tests/acceptance))
 
 matrix: RELEASE := bullseye bookworm trixie
 matrix: BACKEND := nft legacy

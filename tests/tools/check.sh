@@ -5,13 +5,12 @@
 #   check.sh demo           the demo
 #   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
 #   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
-#   check.sh changed        the slow tests of follow and diagnose, if the change touches these areas
+#   check.sh sample [AREAS] the same, with only those slow tests that CI runs
 #
-# No slow test starts after $DEADLINE, in seconds since 1970.
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
 
-what=${1:?usage: check.sh lint|demo|test|slow|changed}
+what=${1:?usage: check.sh lint|demo|test|slow|sample}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 : "${VENV:?use make}" "${ANSIBLE_COLLECTIONS_PATH:?use make}"
 cd "$top"
@@ -110,12 +109,6 @@ run_pytest() {
         pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 -o tmp_path_retention_policy=none "${areas[@]}" "$@"
 }
 
-# The commit selects the order, so that a deadline does not always leave out the same files.
-run_slow_tests() {
-    [ -z "${DEADLINE:-}" ] || set -- "$@" "--deadline=$DEADLINE" "--order-seed=$(git rev-parse HEAD || echo none)"
-    run_pytest -m slow "$@" tests
-}
-
 case $what in
     lint)
         fast_checks
@@ -135,7 +128,7 @@ case $what in
         section 'pytest: the other tests that are not marked as slow'
         run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
         ;;
-    slow)
+    slow | sample)
         select_areas "${@:2}"
         section 'the playbook demo, with the built and installed collection'
         install_collection
@@ -143,18 +136,8 @@ case $what in
             as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
-        run_slow_tests
-        ;;
-    changed)
-        touched=$(python tests/tools/areas.py changed)
-        if [ -z "$touched" ]; then
-            echo 'The change touches no area.'
-            exit 0
-        fi
-        select_areas "$touched"
-        section "pytest: the remaining slow tests of $touched"
-        # 5 is the exit code of pytest if it has selected no test.
-        run_slow_tests --without-area=write --without-area=change || [ $? = 5 ]
+        [ "$what" = slow ] || areas+=(--sample)
+        run_pytest -m slow tests
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

@@ -1,65 +1,60 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A plugin of pytest that decides which tests are slow, which run, and in which order. See CONTRIBUTING.md."""
+"""A plugin of pytest that decides which tests are slow, and which run. See CONTRIBUTING.md."""
 
 from __future__ import annotations
 
-import hashlib
 import os
-import time
 from collections import Counter
 from pathlib import Path
 
 import pytest
 from tools.areas import AREAS, areas_of
 
-_NO_TIME = "no time is left"
-_LEFT_OUT = "left out"
-#: The upgrades, and the files that would leave a core idle at the end: one test is very long, or they mostly wait.
-_FIRST = ("tests/upgrade/", "tests/integration/change/test_manual_pages", "tests/integration/change/test_fleet_stuck")
+#: The sample has all cases of the recordings and of the upgrades.
+_COMPLETE = ("tests/conformance/", "tests/upgrade/")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--area", action="append", choices=AREAS, default=[], help="run this area. Can be repeated")
-    parser.addoption("--without-area", action="append", choices=AREAS, default=[],
-                     help="leave out this area, with the tests that it shares with others. Can be repeated")
-    parser.addoption("--order-seed", metavar="TEXT",
-                     help="run upgrades and long tests first, and the rest in an order that depends on this text")
-    parser.addoption("--deadline", metavar="SECONDS", type=float,
-                     help="start no test after this time, in seconds since 1970, and list those that are left out")
+    parser.addoption("--sample", action="store_true", help="leave out the slow cases that CI does not run")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import the tests of other areas."""
-    has_selection = config.getoption("area") or config.getoption("without_area")
-    if not has_selection or not collection_path.match("test_*.py"):
+    selected = set(config.getoption("area"))
+    if not selected or not collection_path.match("test_*.py"):
         return None
     # False would overrule --ignore.
-    return None if _selected_areas(config, os.path.relpath(collection_path, config.rootpath)) else True
-
-
-def _selected_areas(config: pytest.Config, path: str) -> list[str]:
-    areas = areas_of(path)
-    if set(areas).intersection(config.getoption("without_area")):
-        return []
-    return [area for area in areas if area in (config.getoption("area") or AREAS)]
-
-
-def _file(nodeid: str) -> str:
-    return nodeid.partition("::")[0]
+    return None if selected.intersection(areas_of(os.path.relpath(collection_path, config.rootpath))) else True
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     _check_guarantees(items)
     _mark_repetitions(items)
-    if seed := config.getoption("order_seed"):
-        items.sort(key=lambda item: _place(_file(item.nodeid), seed))
+    if config.getoption("sample"):
+        sample = _sample(items)
+        config.hook.pytest_deselected(items=[item for item in items if item not in sample])
+        items[:] = [item for item in items if item in sample]
 
 
-def _place(path: str, seed: str) -> tuple[bool, bytes]:
-    return not path.startswith(_FIRST), hashlib.sha256(f"{seed} {path}".encode()).digest()
+def _function(item: pytest.Item) -> str:
+    return item.nodeid.partition("[")[0]
+
+
+def _sample(items: list[pytest.Item]) -> set[pytest.Item]:
+    """Return the cases that CI runs. Each function of the areas write and change has at least one."""
+    sample = {item for item in items if not item.get_closest_marker("slow") or item.get_closest_marker("ci")
+              or item.nodeid.startswith(_COMPLETE)}
+    functions = {_function(item) for item in sample}
+    for item in items:
+        is_required = {"write", "change"}.intersection(areas_of(item.nodeid.partition("::")[0]))
+        if is_required and _function(item) not in functions:
+            functions.add(_function(item))
+            sample.add(item)
+    return sample
 
 
 def _check_guarantees(items: list[pytest.Item]) -> None:
@@ -77,40 +72,7 @@ def _mark_repetitions(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.slow)
         sampled = item.get_closest_marker("sampled")
         if sampled and not item.get_closest_marker("slow"):
-            test = item.nodeid.partition("[")[0]
+            test = _function(item)
             if seen[test] % sampled.kwargs["every"]:
                 item.add_marker(pytest.mark.slow)
             seen[test] += 1
-
-
-def _first_area(config: pytest.Config, path: str) -> str:
-    """Return the area in which a file runs. One that is named on the command line may be in none of the selected."""
-    return (_selected_areas(config, path) or AREAS)[0]
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup(item: pytest.Item) -> None:
-    deadline = item.config.getoption("deadline")
-    if deadline is not None and time.time() >= deadline:
-        pytest.skip(_NO_TIME)
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
-    """Count the tests after the deadline apart from the skipped ones."""
-    if report.skipped and isinstance(report.longrepr, tuple) and report.longrepr[2].endswith(_NO_TIME):
-        return _LEFT_OUT, "-", _LEFT_OUT.upper()
-    return None
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    files = Counter(_file(report.nodeid) for report in terminalreporter.stats.get(_LEFT_OUT, []))
-    if not files:
-        return
-    terminalreporter.section("left out, because no time was left")
-    for area in AREAS:
-        counts = {file: count for file, count in sorted(files.items()) if _first_area(config, file) == area}
-        if counts:
-            terminalreporter.line(f'{area}: {sum(counts.values())} left out. "make slow AREA={area}" runs them')
-        for file, count in counts.items():
-            terminalreporter.line(f"{count:6}  {file}")

@@ -11,6 +11,7 @@ import subprocess
 from contextlib import ExitStack
 
 import pytest
+from support import preloading
 from support.site import HOSTS, Site
 
 GATE = {"node_refuse": ["losses"]}
@@ -146,6 +147,7 @@ def a_rollback_after_a_refusal_changes_nothing(site):
 
 #: The ways of each protection. "serial" and "free" review in one play and write in another. They differ only in the
 #: order of the hosts. The tests of the guarantees have one more way of the first two protections.
+#: CI runs one way of each.
 PROTECTIONS = {
     a_pinned_run_writes_only_the_plan: ("serial", "free", "apply"),
     a_loss_on_the_last_host_stops_the_first: ("role", "serial", "apply"),
@@ -180,10 +182,28 @@ def test_the_role_writes_only_its_plan(make_site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("protection", "way"), [(protection, way) for protection, ways in PROTECTIONS.items()
-                                                 for way in ways])
+@pytest.mark.parametrize(("protection", "way"), [
+    pytest.param(protection, way, marks=[pytest.mark.ci] if way == ways[number % len(ways)] else [])
+    for number, (protection, ways) in enumerate(PROTECTIONS.items()) for way in ways])
 def test_a_protection_holds_in_each_way(make_site, protection, way):
     protection(make_site(way))
+
+
+@pytest.mark.slow
+@pytest.mark.new_processes
+def test_a_pin_does_not_depend_on_the_order_of_sets(make_site, monkeypatch):
+    monkeypatch.setattr(preloading, "HAS_PATCHES", False)
+    site = make_site("role")
+    site.export(pod=6, without=["shop/cart"])
+    site.set(kube_nat_nodeport_addresses=["192.0.2.0/24", "2001:db8::/64"], **GATE)
+    monkeypatch.setenv("PYTHONHASHSEED", "1")
+    site.review().failed("Losses are refused")
+    option = site.printed_option()
+    for seed, way, host in (("2", "role", "node1"), ("3", "apply", "node2")):
+        site.way = way
+        monkeypatch.setenv("PYTHONHASHSEED", seed)
+        site.write(*option, f"--limit={host}", nodenet_plan=site.plan).ok()
+    assert site.hosts_with("10.244.1.6") == list(HOSTS)
 
 
 @pytest.mark.slow

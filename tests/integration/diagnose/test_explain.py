@@ -141,6 +141,7 @@ def test_replies_bypass_the_first_node_without_masquerading(hosts: Hosts) -> Non
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:
     for own, other in ((1, 2), (2, 1)):
         hosts[f"node{own}"].exec("ip", "-batch", "-", text=f"""
@@ -199,6 +200,7 @@ def test_the_playbook_with_live_nodes(hosts: Hosts, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_the_playbook_with_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
     _write_inventory(hosts, tmp_path)
     inventory = tmp_path / "inventory.yml"

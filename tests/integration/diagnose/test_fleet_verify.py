@@ -104,6 +104,7 @@ def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
     fleet.write("cluster.json", without_calico(["10.244.1.5"]))
     apply(fleet, without_calico(["10.244.1.5"]), "node1")
@@ -124,6 +125,7 @@ def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_calico_is_compared_where_the_cluster_has_it(fleet: Fleet) -> None:
     objects = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("cluster.json", objects)

@@ -151,6 +151,7 @@ def test_an_incomplete_list_is_not_applied(agent: Agent, api: ClusterApi, tmp_pa
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_without_the_api_the_rules_stay(agent: Agent, api: ClusterApi, tmp_path: Path) -> None:
     before = rules(agent)
     write_options(agent, tmp_path / "pki", port=6444, sync_period=1)
@@ -240,6 +241,7 @@ def test_a_killed_program_leaves_old_or_new_rules(agent: Agent, api: ClusterApi,
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, tmp_path: Path) -> None:
     agent = nft_agent
     balancer = service(name="lb", clusterIP="10.96.0.40", lb=["203.0.113.1"], externalTrafficPolicy="Local",

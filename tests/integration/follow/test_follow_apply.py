@@ -56,6 +56,7 @@ def test_the_rollback_of_a_confirmed_change_of_the_mode_keeps_them(make_site, ol
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_a_handover_follows_from_its_first_write_and_rolls_back_only_options(make_site):
     site = make_site(is_handover=True)
     site.agent.armed()
@@ -152,6 +153,7 @@ def test_an_outdated_follower_leaves_the_newer_rules_of_kube_proxy(make_site, tm
 
 
 @pytest.mark.slow
+@pytest.mark.ci
 def test_a_restarted_follower_answers_health_checks_without_the_api_and_under_a_guard(make_site):
     site = make_site()
     site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 200)

@@ -32,6 +32,7 @@ def run_role(agent: Agent, folder: Path, verbosity: str = "-vvv", **variables: A
                      ansible_facts={"service_mgr": "runit", "python": {"executable": sys.executable}}, **variables)
 
 
+@pytest.mark.ci
 def test_without_systemd_the_suggested_command_works(nft_agent: Agent, tmp_path: Path) -> None:
     objects = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
     apply_cluster(nft_agent, objects)

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Each file has its areas, and CI finds those that a change touches."""
+"""Each test has its areas, and the sanity tests get the files of a change."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from fnmatch import filter as matching
 from pathlib import Path
 
 import pytest
-from tools.areas import AREAS, TABLE, TOP, areas_of, changed_areas, listed_areas, needs_acceptance, sanity_files
+from tools.areas import AREAS, TABLE, TOP, areas_of, changed_files, sanity_files
 
 _WRITE, _FOLLOW, _DIAGNOSE = "tests/integration/write/a.py", "roles/follow/a.yml", "playbooks/verify.yml"
 
@@ -50,18 +50,12 @@ def _clone(origin: Path, *options: str) -> Path:
     return origin.parent / "clone"
 
 
-def test_the_table_covers_all_files(files) -> None:
-    assert [path for path in files if listed_areas(path) is None] == []
-
-
 def test_each_pattern_matches_a_file(files) -> None:
     assert [pattern for _areas, row in TABLE for pattern in row.split() if not matching(files, pattern)] == []
 
 
-def test_source_and_tests_have_an_area(files) -> None:
-    folders = ("plugins/", "playbooks/", "roles/", "tests/unit/", "tests/conformance/", "tests/integration/",
-               "tests/upgrade/", "tests/fuzz/")
-    assert [path for path in files if path.startswith(folders) and not listed_areas(path)] == []
+def test_a_test_that_the_table_lacks_has_all_areas() -> None:
+    assert areas_of("tests/unit/test_new.py") == AREAS
 
 
 def test_the_folder_of_an_integration_test_is_its_area(files) -> None:
@@ -77,8 +71,8 @@ def test_an_unknown_area_is_an_error_that_lists_the_areas() -> None:
 
 
 def test_the_change_of_a_fresh_clone_is_its_last_commit(origin) -> None:
-    assert changed_areas(origin) == ["diagnose"]
-    assert changed_areas(_clone(origin)) == ["diagnose"]
+    assert changed_files(origin) == [_DIAGNOSE]
+    assert changed_files(_clone(origin)) == [_DIAGNOSE]
 
 
 def test_the_change_of_a_branch_is_what_it_has_added(origin) -> None:
@@ -88,30 +82,24 @@ def test_the_change_of_a_branch_is_what_it_has_added(origin) -> None:
     _commit(clone, "docs/a.md")
     _commit(origin, "plugins/a.py")
     _git(clone, "fetch")
-    assert changed_areas(clone) == ["follow"]
+    assert changed_files(clone) == ["docs/a.md", _FOLLOW]
 
 
 def test_a_variable_selects_the_base(origin, monkeypatch) -> None:
     monkeypatch.setenv("NODENET_BASE", "HEAD~2")
-    assert changed_areas(origin) == ["write", "diagnose"]
+    assert changed_files(origin) == [_DIAGNOSE, _WRITE]
 
 
-def test_without_a_base_all_areas_are_touched(origin, monkeypatch) -> None:
-    assert changed_areas(_clone(origin, "--depth=1")) == list(AREAS)
+def test_without_a_base_the_change_is_unknown(origin, monkeypatch) -> None:
+    assert changed_files(_clone(origin, "--depth=1")) is None
     monkeypatch.setenv("NODENET_BASE", "missing")
-    assert changed_areas(origin) == list(AREAS)
+    assert changed_files(origin) is None
 
 
-def test_a_moved_file_touches_both_areas(origin) -> None:
+def test_a_moved_file_counts_with_both_paths(origin) -> None:
     _git(origin, "mv", _WRITE, "playbooks/follow.yml")
     _git(origin, "commit", "-m", "Move")
-    assert changed_areas(origin) == ["write", "follow"]
-
-
-@pytest.mark.parametrize(("path", "areas"), [("docs/a.md", []), ("unknown/a.py", list(AREAS))])
-def test_a_document_touches_no_area_and_an_unknown_file_all(origin, path, areas) -> None:
-    _commit(origin, path)
-    assert changed_areas(origin) == areas
+    assert changed_files(origin) == ["playbooks/follow.yml", _WRITE]
 
 
 def test_the_sanity_tests_get_the_plugins_and_the_changed_files(origin) -> None:
@@ -122,11 +110,3 @@ def test_the_sanity_tests_get_the_plugins_and_the_changed_files(origin) -> None:
     (origin / _WRITE).unlink()
     (origin / "untracked.py").touch()
     assert sanity_files(origin) == [*always, "plugins/plugin_utils/changed.py", "untracked.py"]
-
-
-def test_the_acceptance_tests_run_if_the_change_is_unknown_or_touches_their_subject(origin) -> None:
-    _commit(origin, "plugins/modules/a.py")
-    assert not needs_acceptance(origin)
-    assert needs_acceptance(_clone(origin, "--depth=1"))
-    _commit(origin, "plugins/plugin_utils/change/molecule/checks.py")
-    assert needs_acceptance(origin)

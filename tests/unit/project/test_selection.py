@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Which tests pytest and CI run: areas, the deadline, and the fast tests of the guarantees."""
+"""Which tests pytest and CI run: areas, the sample, and the fast tests of the guarantees."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -24,7 +23,7 @@ _WRITE, _DIAGNOSE = "tests/integration/write/test_a.py", "tests/integration/diag
 
 def _pytest(top: Path, files: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
     """Run pytest with the plugin, on a checkout that has only these files."""
-    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n sampled\n guarantee\n", **files}.items():
+    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n ci\n sampled\n guarantee\n", **files}.items():
         (top / path).parent.mkdir(parents=True, exist_ok=True)
         (top / path).write_text(text)
     environment = {**os.environ, "PYTHONPATH": str(TOP / "tests"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
@@ -42,28 +41,28 @@ def test_an_area_has_its_own_tests_and_those_of_all_areas(tmp_path) -> None:
     assert files == {_WRITE, "tests/upgrade/test_c.py"}
 
 
-def test_an_area_that_has_run_is_left_out_with_its_shared_tests(tmp_path) -> None:
-    tests = _collected(tmp_path, "--area=write", "--area=diagnose", "--without-area=write")
-    assert {test.partition("::")[0] for test in tests} == {_DIAGNOSE}
+def test_the_sample_has_each_function_that_writes_all_upgrades_and_the_marked_cases(tmp_path) -> None:
+    text = "import pytest\n" + "".join(
+        f"@pytest.mark.{marker}\n@pytest.mark.parametrize('number', [0, {case}])\ndef test_{name}(number): pass\n"
+        for name, marker, case in (("slow", "slow", 1), ("partly_fast", "sampled(every=2)", 1),
+                                   ("marked", "slow", "pytest.param(1, marks=pytest.mark.ci)")))
+    files = dict.fromkeys([_WRITE, _DIAGNOSE, "tests/upgrade/test_c.py"], text)
+    listing = _pytest(tmp_path, files, "--collect-only", "--sample", "-m", "slow").stdout
+    assert {path: re.findall(f"{path}::test_(.*)", listing) for path in files} == {
+        _WRITE: ["slow[0]", "marked[1]"], _DIAGNOSE: ["marked[1]"],
+        "tests/upgrade/test_c.py": ["slow[0]", "slow[1]", "partly_fast[1]", "marked[0]", "marked[1]"]}
 
 
-@pytest.mark.slow
-def test_a_seed_changes_only_the_order_and_the_upgrades_come_first(tmp_path) -> None:
-    orders = [tuple(_collected(tmp_path, f"--order-seed={seed}")) for seed in "aabcd"]
-    assert orders[0] == orders[1] and len(set(orders)) == 2
-    assert all(len(set(order)) == 36 and order[0].startswith("tests/upgrade/") for order in orders)
-
-
-@pytest.mark.parametrize("workers", [(), pytest.param(("-p", "xdist", "-n1"), marks=pytest.mark.slow)])
-def test_no_test_starts_after_the_deadline_and_that_is_no_failure(tmp_path, workers) -> None:
-    # The first test moves the clock.
-    first = "import time\ndef test_first():\n    now = time.time\n    time.time = lambda: now() + 7200\n"
-    done = _pytest(tmp_path, {_WRITE: first + "def test_late(): assert False\n", _DIAGNOSE: _CASES},
-                   f"--deadline={time.time() + 3600}", *workers, _WRITE, _DIAGNOSE)
-    assert done.returncode == 0, done.stdout
-    assert "1 passed, 13 left out" in done.stdout
-    assert f'write: 1 left out. "make slow AREA=write" runs them\n     1  {_WRITE}\n' in done.stdout
-    assert f'diagnose: 12 left out. "make slow AREA=diagnose" runs them\n    12  {_DIAGNOSE}\n' in done.stdout
+@pytest.mark.parametrize("switch", ["", "1"])
+def test_one_switch_turns_the_patches_off(tmp_path, switch) -> None:
+    script = f"""
+import pathlib, jinja2, zipimport
+from support import preloading
+preloading.cache_templates(pathlib.Path("{tmp_path}/templates"))
+print(*(function.__module__ for function in (compile, zipimport._compile_source, jinja2.Environment.compile)))"""
+    environment = {**os.environ, "PYTHONPATH": f"{TOP}/tests:{TOP}/tests/support/site", "NODENET_NO_PATCHES": switch}
+    assert subprocess.check_output([sys.executable, "-c", script], env=environment, text=True) == (
+        "builtins zipimport jinja2.environment\n" if switch else "compile_cache compile_cache support.preloading\n")
 
 
 def test_the_test_of_a_guarantee_cannot_be_slow(tmp_path) -> None:
@@ -101,7 +100,8 @@ def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
         shutil.copy(TOP / path, top / path)
     (top / "molecule/fleet").mkdir(parents=True)
     (top / "molecule/fleet/molecule.yml").touch()
-    (top / "make").write_text(f'#!/bin/sh\necho "$*" >>{top}/calls\n[ "$1" != {failing} ]\n')
+    (top / "make").write_text(f'#!/bin/sh\necho "$*" >>{top}/calls\necho "$NODENET_NO_PATCHES" >{top}/switch\n'
+                              f'[ "$1" != {failing} ]\n')
     (top / "make").chmod(0o755)
     environment = {**os.environ, "PATH": f"{top}:{os.environ['PATH']}", "SECONDS": str(minute * 60)}
     done = subprocess.run(["bash", top / ".ci/run", *arguments], env=environment, capture_output=True, text=True,
@@ -109,31 +109,27 @@ def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
     return done, (top / "calls").read_text().splitlines()
 
 
-_EVERY_RUN = ["molecule SCENARIO=node", "live TESTS=tests/live/test_life.py", "acceptance-changed",
-              "slow AREA=write,change"]
+_EVERY_RUN = {"test", "setup", "lint", "slow-sample", "live TESTS=tests/live/test_life.py",
+              "acceptance TESTS=tests/acceptance/test_molecule_page.py",
+              *(f"molecule SCENARIO={name}"
+                for name in ("node", "kube_nat", "calico_masq", "floating_ip", "service_loop_block"))}
 
 
-@pytest.mark.parametrize(("minute", "started"), [(0, 5), (47, 5), (48, 4), (74, 4), (75, 0)])
-def test_ci_starts_its_commands_until_their_limits_and_lists_the_others(tmp_path, minute, started) -> None:
-    commands, beginning = [*_EVERY_RUN, "slow-changed"], time.time()
+@pytest.mark.parametrize("minute", [0, 600])
+def test_ci_runs_the_same_commands_however_late_it_is(tmp_path, minute) -> None:
     done, calls = _ci(tmp_path, minute=minute)
-    deadlines = dict(call.split(" DEADLINE=") for call in calls if call not in ("test", "setup", "lint"))
-    assert (done.returncode, calls[0], set(deadlines)) == (0, "test", set(commands[:started]))
-    assert re.findall(r"^left out .* make (.*)", done.stdout, re.MULTILINE) == commands[started:]
-    for command, deadline in deadlines.items():
-        minutes_left = (75 if command in _EVERY_RUN else 48) - minute
-        assert beginning - 2 <= int(deadline) - 60 * minutes_left <= time.time() + 2
+    assert (done.returncode, set(calls)) == (0, _EVERY_RUN)
 
 
-@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint", "molecule"])
+@pytest.mark.parametrize("failing", ["slow-sample", "acceptance", "lint", "molecule"])
 def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
     done, calls = _ci(tmp_path, failing=failing)
-    assert done.returncode == 1
-    assert calls[-1].startswith("slow-changed ")
+    assert (done.returncode, set(calls)) == (1, _EVERY_RUN)
 
 
-def test_the_run_of_everything_has_all_slow_tests_once_and_no_time_limit(tmp_path) -> None:
-    done, calls = _ci(tmp_path, "all", minute=600)
+def test_the_run_of_everything_has_all_slow_tests_once_and_no_patches(tmp_path) -> None:
+    done, calls = _ci(tmp_path, "all")
+    assert (tmp_path / "switch").read_text() == "1\n"
     assert (done.returncode, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
     assert {"versions STEPS=sanity-2.18", "versions STEPS=short", "molecule SCENARIO=fleet", "mutations",
             "acceptance"} <= set(calls)
