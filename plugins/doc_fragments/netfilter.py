@@ -140,6 +140,11 @@ options:
       - Whether the reviewed changes had the objects of nodenet-follow. With another source, nothing is written.
       - The collection's roles and playbooks set this option. Do not set it in a task.
     type: bool
+  keep_reachable:
+    description:
+      - The C(host) and C(port) on which Ansible reaches the node. Rules that take them over are not written.
+      - The collection's roles and playbooks set this option. Do not set it in a task.
+    type: dict
   blanks:
     description:
       - The places in the task or in the variables of a role that have null or an empty text.
@@ -285,8 +290,9 @@ traffic:
       node, C(node_addresses) has these, or C(stopped_addresses) if a rule stops the connections that it does not
       translate. C(interfaces) names those on which a filter ends or begins masquerading.
     - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
-      V(no-pod) or V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the
-      hosts in new pools that pods lose.
+      V(no-pod), V(foreign-source) or V(displaced), and C(failing_clients) has the kinds of their clients.
+      C(covered_hosts) names the hosts in new pools that pods lose, and C(host_ports) the ports of the node's own
+      processes that no longer get the connections.
     - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
       them. Both can be missing.
     - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from

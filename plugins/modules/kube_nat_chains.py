@@ -404,8 +404,9 @@ traffic:
       node, C(node_addresses) has these, or C(stopped_addresses) if a rule stops the connections that it does not
       translate. C(interfaces) names those on which a filter ends or begins masquerading.
     - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
-      V(no-pod) or V(foreign-source), and C(failing_clients) has the kinds of their clients. C(covered_hosts) names the
-      hosts in new pools that pods lose.
+      V(no-pod), V(foreign-source) or V(displaced), and C(failing_clients) has the kinds of their clients.
+      C(covered_hosts) names the hosts in new pools that pods lose, and C(host_ports) the ports of the node's own
+      processes that no longer get the connections.
     - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
       them. Both can be missing.
     - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from

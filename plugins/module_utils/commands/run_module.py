@@ -77,7 +77,8 @@ def validated_run(module: str, options: Mapping[str, Any]) -> tuple[ModuleDefini
     definition = definition_of(module)
     validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
     # The module has passed these checks on the node's own rules.
-    unchecked = {name: value for name, value in options.items() if name not in ("review", "refuse", "expect_plan")}
+    unchecked = {name: value for name, value in options.items()
+                 if name not in ("review", "refuse", "expect_plan", "keep_reachable")}
     return definition, validator.validate(unchecked).validated_parameters
 
 

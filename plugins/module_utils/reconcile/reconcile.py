@@ -57,6 +57,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         with timer.phase("traffic"):
             check_traffic(traffic_on(context.node, plan.rules_changes(), plan.service_of, ALL_DESTINATIONS),
                           options.refuse)
+    lockouts = _lockouts(plan, context)
     changed = bool(plan) or flow_count > 0
 
     def summarize() -> RunResult:
@@ -67,7 +68,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
                 return result
             differences = plan.differences() if plan else Differences(
                 cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
-        result = result._replace(differences=differences)
+        result = result._replace(differences=differences, lockouts=lockouts)
         return with_traffic(result, own_traffic(plan, context), context) if context.with_traffic else result
 
     writes = changed and not options.check_mode
@@ -87,6 +88,16 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     with timer.phase("flows"):
         deleted = _delete_stale_flows(stale, context.cleaned_flows)
     return result if context.counts_flows_first else result._replace(flow_count=deleted)
+
+
+def _lockouts(plan: RunPlan, context: RunContext) -> dict[str, str]:
+    options = context.options
+    if not (plan and options.keep_reachable and context.node.is_live and (options.check_mode or context.may_write)):
+        return {}
+    # A run without changes loads no code that compares traffic.
+    from .lockout import check_lockout
+
+    return check_lockout(plan, context, options.keep_reachable)
 
 
 def own_traffic(plan: RunPlan, context: RunContext) -> TrafficEffects:

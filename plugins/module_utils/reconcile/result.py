@@ -24,8 +24,8 @@ SUMMARY = "summary"
 SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 #: And two more: ``RunResult.left_nodes``, and each warning about running programs with their names.
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
-#: And ``RunResult.removes_all``.
-REMOVES_ALL = "nodenet_removes_all"
+#: And ``RunResult.removes_all`` and ``RunResult.lockouts``.
+REMOVES_ALL, LOCKOUTS = "nodenet_removes_all", "nodenet_lockouts"
 #: In the steps of the roles and of apply: the floating IPs of a node before and after the run.
 HELD_ADDRESSES = "nodenet_held_addresses"
 #: And in check mode, the result of ``PlanSummary.own_sha256``.
@@ -78,6 +78,8 @@ class RunResult(NamedTuple):
     left_nodes: Mapping[str, bool] = {}
     #: In check mode: whether the module is to have no rules at all.
     removes_all: bool = False
+    #: In check mode: the result of ``check_lockout``.
+    lockouts: Mapping[str, str] = {}
     #: See ``HELD_ADDRESSES``.
     held_addresses: Sequence[Sequence[str]] = ()
 
@@ -96,7 +98,7 @@ class RunResult(NamedTuple):
         running = [[text_of(warning), list(warning.subject)] for warning in self.warnings
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
-                  REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses}
+                  REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:

@@ -42,6 +42,8 @@ class RunOptions(OptionTable):
     #: For a followed node: when the run has read ``cluster`` from the API, and the source that its verdict has judged.
     cluster_read_at: float | None = option("float")
     expect_followed: bool | None = option("bool")
+    #: ``host`` and ``port`` of Ansible's connection. See ``lockout.py``.
+    keep_reachable: Mapping[str, Any] | None = option("dict")
     #: See ``blanks.py``.
     blanks: Sequence[Mapping[str, Any]] | None = option("list", elements="dict")
 

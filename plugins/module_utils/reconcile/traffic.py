@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..trace.compare.effects import LOSSES
@@ -50,7 +51,8 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     """Return a change with what the node knows about the hosts and pools around it."""
     family = change.before.family
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
-    change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(empty_pools=empty_pools))
+    change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(
+        empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS)))
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):

@@ -32,6 +32,7 @@ def clear_for_writing(module: str, options: Options, record: HostRecord, gate: G
     """
     if record.approved.get(module) == judged_digest(options):
         leave_to_verdict(module, options, gate)
+        options.values.pop("keep_reachable", None)
         if options.values.get("cluster") and module in record.followed:
             options.values["expect_followed"] = record.followed[module]
         return

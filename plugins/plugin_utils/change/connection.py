@@ -12,6 +12,9 @@ from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.connection import ConnectionBase
 
 from ..common.report.results import UNREACHABLE
+from ..common.settings import Variables
+
+_SSH_PORT = 22
 
 
 def failing_if_lost(run: Callable[[], dict[str, Any]], variables: Mapping[str, Any]) -> dict[str, Any]:
@@ -29,3 +32,11 @@ def reconnect(connection: Any) -> None:
     # A plugin that does not override reset() connects anew for every command.
     if type(connection).reset is not ConnectionBase.reset:
         connection.reset()
+
+
+def server_of(action: Any, variables: Variables) -> dict[str, Any] | None:
+    """Return the option ``keep_reachable`` for the host of a task; None if Ansible runs on that host itself."""
+    if str(action._connection.transport).rpartition(".")[2] == "local":
+        return None
+    host = variables.get("ansible_host") or variables.raw["inventory_hostname"]
+    return {"host": str(host), "port": int(variables.get("ansible_port") or action._play_context.port or _SSH_PORT)}

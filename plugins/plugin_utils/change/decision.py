@@ -8,6 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
+from ...module_utils.reconcile.result import LOCKOUTS
 from ..common.host_notes import HostNotes
 from ..common.report.groups import module_result
 from ..common.report.results import OUTLOOK, Recorder
@@ -84,7 +85,8 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
 def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, dict[str, Any] | None]:
     """Like :func:`check_node`, for a node whose batch begins. Judge it alone, and approve it unless it is refused."""
     plan, failure = check_node(modules, window)
-    if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses):
+    locks_out = any(result.get(LOCKOUTS) for result in plan.results.values())
+    if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses or locks_out):
         evidence = plan.evidence(modules.gate, window.shown_losses(modules.host))
         verdict = judge({modules.host: evidence}, taken_over=TAKEN_OVER.all())
         if verdict.refused:

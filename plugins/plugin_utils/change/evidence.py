@@ -58,6 +58,8 @@ class HostEvidence(NamedTuple):
     node_port_options: str = ""
     expectations: Sequence[ExpectationResult] = ()
     is_retired: bool = False
+    #: See ``ModuleResult.lockouts``.
+    lockouts: Mapping[str, str] = {}
     #: A real run writes the hosts with a lower number before it reads this one.
     turn: int = 0
 
@@ -79,7 +81,11 @@ class HostEvidence(NamedTuple):
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
         return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options,
-                   list(_expectations(outlook, traffic)), is_retired(modules))
+                   list(_expectations(outlook, traffic)), is_retired(modules), _lockouts(modules))
+
+
+def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:
+    return {subject: reason for module in modules for subject, reason in module.lockouts.items()}
 
 
 def is_retired(modules: Sequence[ModuleResult]) -> bool:

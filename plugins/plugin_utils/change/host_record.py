@@ -65,7 +65,8 @@ class StepResult(NamedTuple):
 
 def digest_of(options: Mapping[str, Any]) -> str:
     """Return a hash of the options of a step, without those that only concern changes."""
-    text = json.dumps(sorted({**options, "refuse": None, "expect_followed": None}.items()), default=str)
+    of_changes = dict.fromkeys(("refuse", "expect_followed", "keep_reachable"))
+    text = json.dumps(sorted({**options, **of_changes}.items()), default=str)
     return hashlib.sha256(text.encode()).hexdigest()
 
 

@@ -25,6 +25,7 @@ from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, prefix_of, task_options
 from ..common.written import note_result
 from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
+from .connection import server_of
 from .floating_ips import places_by_objects
 from .gate import Gate
 from .host_export import HostExport
@@ -103,8 +104,8 @@ class NodeModules:
 
     @property
     def needs_verdict(self) -> bool:
-        """Whether a verdict can refuse the changes of the host."""
-        return bool(self.expectations or self.gate.refused)
+        """Whether the variables ask for a verdict. Only a verdict can accept that Ansible is locked out."""
+        return bool(self.expectations or self.gate.refused or self.gate.accepted)
 
     @cached_property
     def _export(self) -> HostExport:
@@ -271,6 +272,8 @@ class NodeModules:
             values["guard"] = demands.guard
         if demands.review and module == KUBE_PROXY:
             values["review"] = True
+        if server := server_of(self.action, self.variables):
+            values["keep_reachable"] = server
         if demands.is_judged_later:
             leave_to_verdict(module, options, self.gate)
         else:

@@ -50,7 +50,7 @@ class Harm(NamedTuple):
     risk: Risk
     #: The Service, floating IP, pool, range or object, as users accept it. A harm without one cannot be accepted.
     subject: str
-    #: The values of ``refuse`` that refuse it.
+    #: The values of ``refuse`` that refuse it. Without any, it is refused without a gate.
     refused_by: tuple[str, ...] = (LOSSES,)
     #: Says what ``connections`` do not show.
     reason: str = ""
@@ -61,7 +61,7 @@ class Harm(NamedTuple):
     ruling: Ruling = Ruling.REPORTED
     #: False if a pinned plan did not show it.
     is_shown: bool = True
-    #: The result for an expectation that the run breaks. Such a harm is refused without a gate.
+    #: The result for an expectation that the run breaks.
     broken: ExpectationResult | None = None
 
     @property
@@ -93,7 +93,7 @@ class Harm(NamedTuple):
         """Return what an exact name must cover to accept the harm on a host."""
         if self.connections:
             return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
-        if self.broken:
+        if not self.refused_by:
             return {LostGroup(self.reason)}
         # The reason names hosts and pods, which differ with each batch.
         return {LostGroup(f"{self.subject} {self.risk.value} {self.remark.key.title if self.remark else ''}")}
@@ -179,6 +179,7 @@ def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
             for subject in change.causes:
                 lost[subject].append(change)
     yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
+    yield from (Harm(Risk.LOSS, subject, (), reason) for subject, reason in evidence.lockouts.items())
     for result in evidence.expectations:
         if result.is_broken and result.released_address not in moved:
             risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
@@ -253,7 +254,7 @@ def _is_refused(harm: Harm, evidence: HostEvidence, is_shown: bool) -> bool:
     """A strict window compares its other losses on each node. Those of a floating IP depend on all nodes."""
     if evidence.shown and evidence.shown.is_strict and not is_shown and harm.subject in evidence.floating_ips:
         return True
-    return bool(harm.broken) or any(effect in evidence.gate.refused for effect in harm.refused_by)
+    return not harm.refused_by or any(effect in evidence.gate.refused for effect in harm.refused_by)
 
 
 def _joined(ruled: Iterable[Harm]) -> list[Harm]:

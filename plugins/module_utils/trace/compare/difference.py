@@ -65,15 +65,17 @@ class TrafficDifference(NamedTuple):
 
 
 def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATIONS,
-                    changed_sets: Collection[str] = (), summaries: Summaries | None = None) -> TrafficDifference:
+                    changed_sets: Collection[str] = (), summaries: Summaries | None = None,
+                    destinations: Iterable[Destination] | None = None) -> TrafficDifference:
     """Return all new connections that are treated differently, or those that were found within the limits.
 
     ``limit``: how many destinations are compared at most. ``changed_sets``: names of ipsets that differ. ``summaries``
-    has the budget.
+    has the budget. ``destinations``: the only ones to compare.
     """
     summaries = summaries or Summaries(Budget(MOST_STEPS))
     affected = AffectedDestinations(before, after, limit, changed_sets)
-    destinations = affected.find()
+    if destinations is None:
+        destinations = affected.find()
     changes: list[TrafficChange] = []
     unfinished = "" if affected.complete else f"more than {limit} destinations are affected"
     for destination in destinations:

@@ -71,6 +71,8 @@ class Failure(TextEnum):
     NO_POD = "no-pod"
     #: They get a source address that the node does not have, so the replies go elsewhere.
     FOREIGN_SOURCE = "foreign-source"
+    #: A process of the node listens on their address and port, and no longer gets them. See ``host_ports.py``.
+    DISPLACED = "displaced"
 
 
 #: With these, requests do not arrive. The others can work if the network has more routes, or if a pod starts.

@@ -27,6 +27,7 @@ from .difference import TrafficChange, compare_traffic
 from .effects import Effect, effects, result_of
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
+from .host_ports import displaced_parts, displaced_ports
 from .interface_filter import FilterChange, on_exits
 from .losses import Failure, LossJudge, Part
 from .other_networks import OtherNetworks
@@ -89,7 +90,7 @@ class _Comparison:
     def __init__(self, rules: RulesChange, service_of: Callable[[str], str], limit: int, budget: Budget) -> None:
         self.rules, self.service_of, self._summaries = rules, service_of, Summaries(budget)
         self.changes, self.unfinished = compare_traffic(rules.before, rules.after, limit, rules.changed_sets,
-                                                        self._summaries)
+                                                        self._summaries, rules.destinations)
         try:
             self.changes = list(on_exits(self.changes, rules, self._summaries))
         except NetfilterError as error:
@@ -111,10 +112,14 @@ class _Comparison:
             self.unfinished = self.unfinished or str(error)
             return [(change, "")]
 
+    def failing_parts(self, change: TrafficChange, service: str) -> list[Part]:
+        """Return the connections that fail after a change."""
+        return [*displaced_parts(change, self.rules), *self.judge.failing_parts(change, service)]
+
     def content(self, row: Row, changes: Sequence[TrafficChange]) -> RowContent:
         """Return the changes of a row with their failures."""
         failing = [(part, change.from_node) for change in changes
-                   for part in self.judge.failing_parts(change, row.service)]
+                   for part in self.failing_parts(change, row.service)]
         return RowContent(self, changes, [pair for pair in failing if pair[0].is_loss] or failing)
 
     def trace(self, rules: RuleSet, packets: Packets, from_node: bool = False) -> list[End]:
@@ -132,6 +137,8 @@ class _Comparison:
             labels = ("forwarded", "forwarded")
         elif only(packets.destination_port) is not None and not subtract(packets.destination, self.rules.before.local):
             labels = ("the port is closed", PORT_CLOSES) if is_translated(change) else labels
+        if displaced_parts(change, self.rules):
+            labels = ("a process of the node", "a process of the node")
         return Side(self.rules.before, change.before, labels[0]), Side(self.rules.after, change.after, labels[1])
 
 
@@ -324,6 +331,7 @@ def _failure(content: RowContent) -> dict[str, Any]:
     covered = intersect(rules.surroundings.networks, content.comparison.judge.pooled)
     hosts = covered if intersect(hosts, covered) else intersect(hosts, content.comparison.judge.pooled)
     return {"failure": failure.value, "failing_clients": [kind for kind, has_kind in clients.items() if has_kind],
+            "host_ports": displaced_ports(content.changes, rules),
             "covered_hosts": describe_addresses(rules.before, hosts) if hosts and failure == Failure.UNMASQUERADED
             else ""}
 

@@ -91,7 +91,7 @@ def _owned(row: Row, content: RowContent, aspect: tuple[Effect, ...],
 
 
 def _is_loss(row: Row, content: RowContent, change: TrafficChange) -> bool:
-    return any(part.is_loss for part in content.comparison.judge.failing_parts(change, row.service))
+    return any(part.is_loss for part in content.comparison.failing_parts(change, row.service))
 
 
 def _has_aspect(row: Row, content: RowContent, change: TrafficChange, effect: Effect) -> bool:

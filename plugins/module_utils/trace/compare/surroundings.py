@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ...netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Route
+from ...netfilter.sockets import Listener
 from ...node_state.parts.network import Network
 from ...text_enum import TextEnum
 from ..model.ranges import ANY, Ranges, interface_names, intersect, only, subtract, union
@@ -51,6 +52,8 @@ class Surroundings(NamedTuple):
     without_pods: Ranges = ()
     #: The routes of all tables.
     all_routes: Sequence[Route] = ()
+    #: The sockets of the node's own processes, in both families.
+    listeners: Sequence[Listener] = ()
 
     @classmethod
     def of(cls, network: Network, family: str) -> Surroundings:

@@ -6,13 +6,16 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any, NamedTuple, TypedDict
+from typing import TYPE_CHECKING, Any, NamedTuple, TypedDict
 
 from ..evaluate.rule_set import RuleSet
 from ..model.ranges import ANY, Ranges
 from .address_names import AddressName
 from .pools import Pools
 from .surroundings import Surroundings
+
+if TYPE_CHECKING:
+    from .affected import Destination
 
 #: The label of connections to a port of the node that an endpoint no longer gets.
 PORT_CLOSES = "the port closes"
@@ -42,6 +45,8 @@ class RulesChange(NamedTuple):
     surroundings: Surroundings = Surroundings()
     #: The pools of a table of Calico that these rules lack, and that does not change.
     pools: Pools | None = None
+    #: The only destinations to compare. None stands for all that the change affects.
+    destinations: Sequence[Destination] | None = None
 
 
 class _UnlistedChanges(TypedDict, total=False):

@@ -179,6 +179,8 @@ def _is_noticeable(row: CausedChange) -> bool:
 
 def _phrases(change: Change, without: Collection[str]) -> list[tuple[str, bool]]:
     """Return what happens, and whether the line must name the clients."""
+    if change.host_ports:
+        return [(f"a process of the node loses port {join_first(change.host_ports, MAX_TARGETS)}", False)]
     if change.node_addresses:
         return [("node ports open" if any(outcome.endpoint for outcome in change.after) else "node ports close", False)]
     if change.frontend in (FrontendChange.ADDED, FrontendChange.REMOVED):

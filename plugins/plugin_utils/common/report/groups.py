@@ -23,6 +23,7 @@ from ....module_utils.reconcile.drift import findings_of
 from ....module_utils.reconcile.result import (
     CAUSES,
     LEFT_NODES,
+    LOCKOUTS,
     REMOVES_ALL,
     RUNNING_PROGRAMS,
     SAME_OBJECTS,
@@ -78,6 +79,8 @@ class ModuleResult:
     has_same_objects: bool = False
     #: Whether the module is to have no rules at all.
     removes_all: bool = False
+    #: How a Service or a floating IP would lock Ansible out, by subject.
+    lockouts: Mapping[str, str] = field(default_factory=dict)
     #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
     causes: Mapping[str, Any] = field(default_factory=dict)
     #: The Nodes that only the last run had, each with whether it is this host.
@@ -208,7 +211,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
-        removes_all=bool(result.get(REMOVES_ALL)),
+        removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 
 

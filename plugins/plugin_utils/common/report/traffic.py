@@ -89,6 +89,8 @@ class Change(NamedTuple):
     failing_clients: tuple[str, ...] = ()
     #: The hosts in new pools that pods no longer reach.
     covered_hosts: str = ""
+    #: The ports of the node's own processes that no longer get the connections, such as ``22/tcp``.
+    host_ports: tuple[str, ...] = ()
     #: The floating IP that the connections go to.
     floating_ip: str = ""
     #: Whether only processes on the node open them.
@@ -215,6 +217,7 @@ def read_change(change: Mapping[str, Any]) -> Change:
                   failing_clients=tuple(change.get("failing_clients", ())),
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
                   is_only_from_node=bool(change.get("only_from_node")), key=row_key(change),
+                  host_ports=tuple(change.get("host_ports", ())),
                   stopped_addresses=tuple(change.get("stopped_addresses", ())),
                   node_addresses=tuple(change.get("node_addresses", ())), other_networks=other_networks, **texts)
 

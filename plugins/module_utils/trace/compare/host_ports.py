@@ -1,0 +1,70 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the processes of a node whose address and port a change takes over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ...netfilter.rules.addresses import family_of
+from ...netfilter.sockets import Listener
+from ..evaluate.rule_set import RuleSet
+from ..model.ranges import Ranges, contains, intersect, subtract
+from ..model.rules import ACCEPT, UNKNOWN
+from ..model.values import network_ranges, protocol_number
+from .classes import Outcome, Shares
+from .difference import TrafficChange
+from .effects import TOLERANCE
+from .losses import Failure, Part
+from .traffic import RulesChange
+
+#: IPVS mode puts the addresses of Services on this interface. No client expects a process of the node there.
+_IPVS_INTERFACE = "kube-ipvs0"
+
+
+def displaced_listeners(change: TrafficChange, rules: RulesChange) -> Iterator[tuple[Listener, Ranges]]:
+    """Yield each listener that loses connections, with its addresses. One that is an endpoint keeps its share."""
+    packets = change.who.packets
+    if not intersect(packets.destination, rules.before.local):
+        return
+    if _direct_share(change.after) > _direct_share(change.before) - TOLERANCE:
+        return
+    for listener in rules.surroundings.listeners:
+        if not contains(packets.destination_port, listener.port):
+            continue
+        own = _addresses_of(listener, rules.before)
+        addresses = intersect(own, packets.destination)
+        is_endpoint = any(_leads_to(outcome, own, listener.port) for outcome in change.after)
+        if addresses and contains(packets.protocol, protocol_number(listener.protocol)) and not is_endpoint:
+            yield listener, addresses
+
+
+def displaced_parts(change: TrafficChange, rules: RulesChange) -> list[Part]:
+    """Return the connections that a process of the node has got before a change, and no longer gets."""
+    taken = {addresses for _listener, addresses in displaced_listeners(change, rules)}
+    return [Part(change.who.packets.source, addresses, Failure.DISPLACED, True) for addresses in sorted(taken)]
+
+
+def displaced_ports(changes: Iterable[TrafficChange], rules: RulesChange) -> list[str]:
+    """Return the ports of those processes, such as ``22/tcp``."""
+    ports = {(listener.port, listener.protocol) for change in changes
+             for listener, _addresses in displaced_listeners(change, rules)}
+    return [f"{port}/{protocol}" for port, protocol in sorted(ports)]
+
+
+def _direct_share(shares: Shares) -> float:
+    return sum(share for outcome, share in shares.items()
+               if outcome.verdict in (ACCEPT, UNKNOWN) and not outcome.address)
+
+
+def _leads_to(outcome: Outcome, addresses: Ranges, port: int) -> bool:
+    return bool(intersect(outcome.address, addresses)) and (not outcome.port or contains(outcome.port, port))
+
+
+def _addresses_of(listener: Listener, rules: RuleSet) -> Ranges:
+    if not listener.is_dual_stack and family_of(listener.address) != rules.family:
+        return ()
+    if listener.address in ("0.0.0.0", "::"):
+        return subtract(rules.local, rules.interface_addresses(_IPVS_INTERFACE) or ())
+    return intersect(rules.local, network_ranges(listener.address))
