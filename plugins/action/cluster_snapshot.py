@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from collections import Counter
 from functools import partial
@@ -28,6 +29,7 @@ from ..module_utils.messages import short_repr
 from ..modules.cluster_snapshot import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.api import read_api
+from ..plugin_utils.common.cluster.export_versions import note_versions
 from ..plugin_utils.common.cluster.file import no_garbage_collection
 from ..plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
@@ -102,7 +104,9 @@ class ActionModule(ActionBase):
             items = [*items, *audit.routing_objects()]
             read |= kinds_read(items)
         reduced = reduce_objects(items)
-        snapshot = folder.write(compress(source, with_markers(reduced, read)))
+        data = compress(source, with_markers(reduced, read))
+        note_versions(hashlib.sha256(data).hexdigest(), source, items)
+        snapshot = folder.write(data)
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
             note_pod_addresses(snapshot.sha256, unselected)

@@ -135,6 +135,11 @@ options:
         those of a nodenet-follow that is stopped or outdated.
       - The collection's playbooks set this option. Do not set it in a task.
     type: float
+  cluster_versions:
+    description:
+      - The versions of the objects that have changed last. The node keeps them, so that an older export is noticed.
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: str
   expect_followed:
     description:
       - Whether the reviewed changes had the objects of nodenet-follow. With another source, nothing is written.

@@ -18,6 +18,7 @@ from typing import Any
 from .stored.format import Format, StateError
 from .stored.formats import (
     CACHED_RESULT,
+    CLUSTER_STAMPS,
     FOLLOW_OPTIONS,
     FOLLOWED_OBJECTS,
     GUARD_RECORD,
@@ -52,7 +53,7 @@ LOG = "guard.log"
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
-                    "later.json": LATER_CHANGES}
+                    "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

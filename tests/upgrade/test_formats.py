@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followe
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.versions import KindVersions, ObjectVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
     ContainerPort,
     Pod,
@@ -69,9 +70,11 @@ FILES = {
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
-    "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES}
+    "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
+    "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS}
 #: Keys of mappings whose own keys are data.
-BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes"}
+BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes",
+           "stamps"}
 #: Keys of values that have a format of their own.
 NESTED = {"applied", "items"}
 
@@ -117,6 +120,8 @@ def current_formats(folder):
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0]
                                                 for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
+    for kind in (formats.CLUSTER_STAMPS, formats.SNAPSHOT_VERSIONS):
+        found[kind.name].update(" ".join(packed._fields) for packed in (KindVersions, ObjectVersion))
     found[formats.RUNTIME_RECORD.name].update(
         _to_json(FlowSelector("ipv4", frozenset(), 0, frozenset(), "", "", untranslated=True)))
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 
 from ..cluster.input import cluster_objects
+from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext, WriteNeeded
@@ -42,6 +43,7 @@ from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
+from .last_versions import last_stamp, older_on_node, record_stamp
 from .lock import locked
 from .lost_values import BlankJudge
 from .option_changes import given_changes, option_changes, with_observed
@@ -110,11 +112,15 @@ class _Session:
         self._plan_check: PlanCheck | None = None
         #: In a handover to the follower: the old values of the changed options, if they are known.
         self._options_before: Params | None = None
+        #: The fields of the result with these names.
+        self._older_objects: dict[str, str] = {}
+        self._last_stamp: tuple[str, str] | None = None
 
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
         result = result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
-        return result._replace(is_followed=self._followed_objects is not None)
+        return result._replace(is_followed=self._followed_objects is not None, older_objects=self._older_objects,
+                               last_stamp=self._last_stamp)
 
     def _carry_out(self) -> RunResult:
         if self._detection.unknown:
@@ -128,6 +134,9 @@ class _Session:
             self._commit(result)
         if cache and not (options.check_mode and result.changed):
             cache.write(result, self._context.warnings, self._configuration.kept)
+        # The next run must not get this warning from the cache.
+        if self._older_objects:
+            self._context.warnings.append(older_warning(self._older_objects))
         if options.check_mode:
             result = self._with_review(result)
             if options.state == "present":
@@ -248,10 +257,20 @@ class _Session:
         own = {self._params.node_name, *(self._params.node_candidates or ())}
         return result._replace(left_nodes={name: name in own for name in left_nodes(self._task, self._stored)})
 
+    def _compare_versions(self, result: RunResult) -> None:
+        """Look for older objects in a run that changes rules, before it replaces the records of the last run."""
+        if self._followed_objects is not None or not (result.summary and result.summary.changed):
+            return
+        if not self._task.cluster_sha256:
+            self._older_objects = older_on_node(self._task, self._stored)
+        elif self._task.cluster_versions and (stamp := last_stamp(self._task, self._stored)):
+            self._last_stamp = self._module.name, stamp
+
     def _commit(self, result: RunResult) -> None:
         """Store and record a run whose desired state the node has. If this fails, its writes are undone."""
         options = self._options
         if options.state == "present":
+            self._compare_versions(result)
             kept = self._module.kept(self._params, result.plans[0]) if result.plans else None
             self._configuration = self._configuration._replace(kept=kept, markers=find_markers(result))
         if self._followed.warning and self._followed_objects is None and result.changed:
@@ -281,6 +300,8 @@ class _Session:
         detection, stored = self._detection, self._stored
         record_run(stored.module, detection)
         record_input(stored.module, self._task, detection.params)
+        if self._followed_objects is None:
+            record_stamp(self._task)
         if detection.record:
             record_entries(self._state_dir, stored.module, detection.record(), stored.params is not None)
 

@@ -30,6 +30,8 @@ REMOVES_ALL, LOCKOUTS = "nodenet_removes_all", "nodenet_lockouts"
 HELD_ADDRESSES = "nodenet_held_addresses"
 #: And in check mode, the result of ``PlanSummary.own_sha256``.
 OWN_SHA256 = "nodenet_own_sha256"
+#: ``RunResult.older_objects``, and ``RunResult.last_stamp``, from which the controller computes them.
+OLDER_OBJECTS, LAST_STAMP = "nodenet_older_objects", "nodenet_last_stamp"
 #: The result of :func:`edits_in`.
 ModuleEdits = Mapping[str, Mapping[str, Any]]
 #: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
@@ -82,6 +84,10 @@ class RunResult(NamedTuple):
     lockouts: Mapping[str, str] = {}
     #: See ``HELD_ADDRESSES``.
     held_addresses: Sequence[Sequence[str]] = ()
+    #: The result of that function in ``cluster/versions.py``.
+    older_objects: Mapping[str, str] = {}
+    #: The module and the stamp of its last run, if only the controller has the versions of this run.
+    last_stamp: tuple[str, str] | None = None
 
     @property
     def changed(self) -> bool:
@@ -98,7 +104,8 @@ class RunResult(NamedTuple):
         running = [[text_of(warning), list(warning.subject)] for warning in self.warnings
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
-                  REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts}
+                  REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts,
+                  OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:

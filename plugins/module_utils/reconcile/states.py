@@ -44,6 +44,8 @@ class RunOptions(OptionTable):
     expect_followed: bool | None = option("bool")
     #: ``host`` and ``port`` of Ansible's connection. See ``lockout.py``.
     keep_reachable: Mapping[str, Any] | None = option("dict")
+    #: The stamp of the cluster file; see ``cluster/versions.py``.
+    cluster_versions: str | None = option("str")
     #: See ``blanks.py``.
     blanks: Sequence[Mapping[str, Any]] | None = option("list", elements="dict")
 
@@ -97,6 +99,11 @@ class ModuleOptions(RunOptions):
             return {"argument_spec": cls.argument_spec()}
         return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [cls.INPUTS],
                 "required_if": [("state", state, cls.INPUTS, True) for state in _COMPUTING]}
+
+    @classmethod
+    def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
+        """Convert validated parameters. Those of audits and previews have no stamp."""
+        return super().from_params({"cluster_versions": None, **params}, check_mode)
 
     def with_kept(self: _Options, _kept: Mapping[str, Any]) -> _Options:
         """Return a copy with the values of ``ModuleDefinition.kept``. Raises ``ValueError`` if they are damaged."""

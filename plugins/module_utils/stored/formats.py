@@ -64,6 +64,8 @@ RUN_HISTORY = Format("run history")
 LATER_CHANGES = Format("later changes")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
+#: In the cache. The agent does not read it.
+CLUSTER_STAMPS = Format("stamps of cluster files")
 FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
 FOLLOWED_OBJECTS = Format("followed objects")
 #: Files in /run. Version 2 adds ``untranslated`` to the selectors of flows, and the origins of options.
@@ -83,8 +85,9 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 #: Version 6 adds ``storage`` to the pinned variables. An older plan does not pin it.
 #: Version 7 adds ``verdict.accept``, and ``followed`` to the pins. In an older plan, no module is followed.
 #: Version 8 adds ``expectations``, and ``node_expect`` to the pinned variables. An older plan pins none.
+#: Version 9 adds ``older`` to the pins. An older plan has shown no older objects.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
-                       _with_losses_by_host, dict, dict, dict], key="plan_format")
+                       _with_losses_by_host, dict, dict, dict, dict], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")
@@ -98,6 +101,7 @@ FAILED_ATTEMPTS = Format("failed attempts")
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
 POD_NAMES = Format("pod names")
+SNAPSHOT_VERSIONS = Format("versions of a snapshot")
 
 #: The version of each format that the node agent reads.
 AGENT_FORMATS = {one.name: one.version for one in (

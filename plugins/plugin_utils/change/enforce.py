@@ -12,8 +12,10 @@ from typing import Any
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.lenient import mapping_in
 from ...module_utils.felix.address_names import FLOATING_IPS
-from ...module_utils.reconcile.result import OWN_SHA256
+from ...module_utils.messages import first_names
+from ...module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ..common.cluster.file import load_items
@@ -94,8 +96,16 @@ class EnforcedPlan:
             outlook, planned = modules.outlook(results) or {}, self._pinned("entries", host)
             entries = [text for name in differing if planned is not None and results[name].get("plan_sha256")
                        for text in changed_entries(name, planned.get(name), outlook)]
-        return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *entries,
-                         *(text for texts in problems.values() for text in texts)], "; ")
+        return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *self._older_objects(host, results),
+                         *entries, *(text for texts in problems.values() for text in texts)], "; ")
+
+    def _older_objects(self, host: str, results: _Results) -> Iterator[str]:
+        shown = self._pinned("older", host) or {}
+        titles = {title for module, result in results.items() for title, state in result.get(OLDER_OBJECTS, {}).items()
+                  if mapping_in(shown, module).get(title) != state}
+        if titles:
+            yield ("the plan did not show that these objects are older than those of the node's last run: "
+                   f"{first_names(sorted(titles))}. Export the cluster again")
 
     def _pinned(self, part: str, host: str) -> dict[str, Any] | None:
         return pinned_part(self._plan["pins"], part, host)

@@ -13,7 +13,7 @@ from typing import Any
 
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
-from ...module_utils.reconcile.result import OWN_SHA256
+from ...module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
 from ..common.host_notes import HostNotes
 from ..common.protections import protects_less
 from ..common.settings import Options, role_variables
@@ -42,6 +42,7 @@ def note_pins(host: str, settings: WindowSettings, options: Mapping[str, Options
         "options": {module: _pinned_options(module, given) for module, given in options.items()},
         # The rules of these modules change with each pod, so the changes of their options take the place of a hash.
         "followed": {module: option_edits(result) for module, result in results.items() if result.get("followed")},
+        "older": {module: result[OLDER_OBJECTS] for module, result in results.items() if OLDER_OBJECTS in result},
         # An outlook has not read the rules of a module without changes.
         "entries": {module: after[kind] for module, (kind, _title) in _ENTRIES.items()
                     if kind in after and results.get(module, {}).get("plan_sha256")}}

@@ -23,6 +23,7 @@ from ....module_utils.cluster.reduce import compress_items, is_proxy_config, pro
 from ....module_utils.messages import one_line
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..vault import decrypted_path
+from .export_versions import note_versions
 from .file import no_garbage_collection
 from .known_pods import note_pod_addresses
 from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
@@ -97,6 +98,7 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
             raise ClusterFileError(f"cluster: the snapshot {source} was modified: its SHA-256 is {sha256}")
         shutil.copyfile(snapshot, target)
         write_pod_names(target + _NAMES, read_pod_names(beside_snapshot(source), sha256), sha256)
+        note_versions(sha256, source, ())
         return sha256
     log(f"nodenet: reducing {source}")
     with no_garbage_collection():
@@ -108,4 +110,5 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     sha256 = hashlib.sha256(data).hexdigest()
     write_pod_names(target + _NAMES, pod_names(items), sha256)
     note_pod_addresses(sha256, items)
+    note_versions(sha256, source, items)
     return sha256

@@ -17,6 +17,7 @@ from ....module_utils.messages import one_line
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import LAST_SERVICES
 from ..files import file_errors, sha256_in_name, sha256_of, write_private
+from .export_versions import save_versions, versions_path
 
 #: Number of snapshots that are kept.
 _KEPT = 5
@@ -81,6 +82,7 @@ class SnapshotFolder:
                 write_private(path, data)
             else:
                 os.utime(path)
+            save_versions(path, sha256)
             self._remove_old(path)
         return Snapshot(path, sha256, is_new)
 
@@ -91,6 +93,7 @@ class SnapshotFolder:
             if path != current:
                 with suppress(FileNotFoundError):
                     os.unlink(path)
+                    versions_path(path).unlink()
 
 
 class Guards:

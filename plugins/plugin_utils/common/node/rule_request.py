@@ -14,9 +14,14 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
 
+from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.versions import older_objects, older_warning, unpack
 from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.messages import printable
+from ....module_utils.reconcile.result import LAST_STAMP, OLDER_OBJECTS
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ..cluster.export_versions import noted_stamp, noted_versions
 from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
@@ -42,6 +47,8 @@ class RuleRequest(NamedTuple):
         options, arguments, source = self
         if source and result.get("traffic"):
             name_endpoints(result["traffic"], source.pod_names)
+        if source and LAST_STAMP in result:
+            _add_older_objects(result, source)
         for change in result.get("option_changes") or ():
             if change["name"] in options.variables:
                 change["variable"] = options.variables[change["name"]]
@@ -52,6 +59,13 @@ class RuleRequest(NamedTuple):
             given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
             return rewrite_messages(result, lambda text: options.name_variables(text.replace(sent, given)))
         return rewrite_messages(result, options.name_variables)
+
+
+def _add_older_objects(result: dict[str, Any], source: ReducedFile) -> None:
+    module, stamp = result.pop(LAST_STAMP)
+    if older := older_objects(module, noted_versions(source.sha256), unpack(stamp)):
+        result[OLDER_OBJECTS] = older
+        result[WARNINGS] = [*(result.get(WARNINGS) or ()), printable(older_warning(older))]
 
 
 def reduced_cluster(action: Any, variables: Mapping[str, Any], paths: Any) -> ReducedFile:
@@ -103,4 +117,6 @@ class RuleRequests:
             self._paths[in_cache], cached = ensure_on_node(self._action, source.path, source.sha256, folder, file_name)
             display.vv(f"nodenet: {file_name} {'is there' if cached else 'was sent'}")
         arguments.update(cluster=[self._paths[in_cache]], remote_src=True, cluster_sha256=source.sha256)
+        if self._action._task.action.rpartition(".")[2] in MODULE_ORDER and (stamp := noted_stamp(source.sha256)):
+            arguments["cluster_versions"] = stamp
         return source

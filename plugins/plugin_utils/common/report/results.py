@@ -22,6 +22,7 @@ from ....module_utils.reconcile.result import (
     HELD_ADDRESSES,
     LEFT_NODES,
     LOCKOUTS,
+    OLDER_OBJECTS,
     OWN_SHA256,
     REMOVES_ALL,
     RUNNING_PROGRAMS,
@@ -86,7 +87,7 @@ class Recorder:
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
-               LOCKOUTS, OWN_SHA256)
+               LOCKOUTS, OWN_SHA256, OLDER_OBJECTS)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
