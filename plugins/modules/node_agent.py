@@ -19,8 +19,8 @@ description:
     C(metal.nodenet.persistence), or create your own systemd units or cron jobs.
   - The command C(restore) restores the rules of modules that saved their configuration with the option C(remember). If
     a guard of M(metal.nodenet.commit_guard) is armed, it rolls back the unconfirmed change instead. Run it at boot.
-  - The command C(heal) checks whether a program has flushed the rules, and restores them if so. The check takes only a
-    few small reads. Run it at regular intervals.
+  - The command C(heal) checks whether a program has flushed the rules, and restores them if so. It also gives node
+    ports to new addresses. On an unchanged node, it takes only a few small reads. Run it at regular intervals.
   - The command C(status) prints the armed guard and the saved data. The command C(roll-back) is for the timer of a
     guard.
   - The command C(trace) shows which rules a packet meets, as M(metal.nodenet.packet_trace) does. The command C(compare)

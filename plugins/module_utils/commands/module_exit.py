@@ -25,10 +25,25 @@ LOST_VALUE = "lost_value"
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
     """Run an action, and exit the module with its result or with the message of its exception, and with ``more``."""
+    # Ansible adds these warnings to the result itself.
+    warn = module.warn
+    module.warn = lambda warning, **details: warn(_as_utf8(warning), **details)
     result, has_failed = outcome_of(action, module.params)
+    result = _as_utf8({**result, **more})
     if has_failed:
-        module.fail_json(**result, **more)
-    module.exit_json(**result, **more)
+        module.fail_json(**result)
+    module.exit_json(**result)
+
+
+def _as_utf8(value: Any) -> Any:
+    """Return a result in which bytes that are not UTF-8 are escaped, as in a diff. Ansible refuses such bytes."""
+    if isinstance(value, str):
+        return value if value.isascii() else value.encode(errors="backslashreplace").decode()
+    if isinstance(value, Mapping):
+        return {_as_utf8(key): _as_utf8(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return [_as_utf8(item) for item in value]
+    return value
 
 
 def outcome_of(action: Callable[[], dict[str, Any]], params: Mapping[str, Any]) -> tuple[dict[str, Any], bool]:

@@ -25,7 +25,7 @@ from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
 from ..reconcile.result import edits_in, traffic_of_module
 from ..state_dir import StateDir
-from .module_exit import LOST_VALUE, WARNINGS, outcome_of
+from .module_exit import LOST_VALUE, WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
 
@@ -43,8 +43,8 @@ def main() -> None:
     run = _StepsRun(module.check_mode, module._diff)
     run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode)
     outlook = run.compare_traffic(module.params["steps"], module.params["outlook"])
-    module.exit_json(changed=False, step_results=run.results, kube_proxy_mode=run.proxy_mode,
-                     warnings_before_write=run.warnings_before_write, outlook=outlook)
+    exit_with(module, lambda: {"changed": False}, step_results=run.results, kube_proxy_mode=run.proxy_mode,
+              warnings_before_write=run.warnings_before_write, outlook=outlook)
 
 
 class _StepsRun:

@@ -20,6 +20,9 @@ BOOT_DIRECTORIES = ("/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d",
 SYSCTL_CONF = "/etc/sysctl.conf"
 #: The kernel has a second name for this sysctl.
 _SECOND_NAMES = {"net/ipv4/ip_forward": "net/ipv4/conf/all/forwarding"}
+#: Bridges, tunnels and the links of pods get their value from these sysctls when they are created.
+_FOR_NEW_LINKS = {"net/ipv4/ip_forward": "net/ipv4/conf/default/forwarding",
+                  "net/ipv6/conf/all/forwarding": "net/ipv6/conf/default/forwarding"}
 
 
 class Assignment(NamedTuple):
@@ -77,8 +80,8 @@ def override_warnings(values: Mapping[str, str], own_file: str, own_text: str,
     warnings = []
     for name, value in values.items():
         for occasion, assignments in occasions.items():
-            last = _last_assignment(assignments, path_of(name))
-            if last is not None and last.value != value:
+            last = _overriding_line(assignments, path_of(name), value)
+            if last is not None:
                 warnings.append(f"{_with_target(last.file)} overrides {name}={value} of {own_file} {occasion}, with "
                                 f"the line '{last.line}'. Remove that line, or set prerequisites_sysctl_file to a "
                                 "file that is read later")
@@ -123,8 +126,8 @@ def _boot_files(directories: Sequence[str], own_file: str) -> list[str]:
     return [paths[name] for name in sorted(paths)]
 
 
-def _last_assignment(assignments: Sequence[Assignment], key: str) -> Assignment | None:
-    """Return the line that decides the value of a sysctl."""
+def _overriding_line(assignments: Sequence[Assignment], key: str, value: str) -> Assignment | None:
+    """Return the line because of which a sysctl ends with another value, for all links or for new ones."""
     # A line replaces an earlier one with the same key. If both have the same value, the earlier one keeps its place.
     by_key: dict[str, Assignment] = {}
     for assignment in assignments:
@@ -132,15 +135,31 @@ def _last_assignment(assignments: Sequence[Assignment], key: str) -> Assignment 
         if earlier is None or earlier.value != assignment.value:
             by_key.pop(assignment.key, None)
             by_key[assignment.key] = assignment
-    keys = (key, _SECOND_NAMES.get(key, key))
+    writes = _writes(by_key, (key, _SECOND_NAMES.get(key, key)))
+    last = writes[-1] if writes else by_key.get(key)
+    if last is not None and last.value == value and key in _FOR_NEW_LINKS:
+        last = _last_for_new_links(by_key, key, writes)
+    return None if last is None or last.value == value else last
+
+
+def _writes(by_key: Mapping[str, Assignment], keys: Sequence[str]) -> list[Assignment]:
+    """Return the lines that write any of these sysctls, in their order."""
     # A pattern does not apply to a sysctl that any line names.
-    unnamed = [other for other in keys if other not in by_key]
-    for assignment in reversed(by_key.values()):
-        if assignment.value is None:
-            continue
-        if assignment.key in keys or any(_matches(assignment.key, other) for other in unnamed):
-            return assignment
-    return by_key.get(key)
+    unnamed = [key for key in keys if key not in by_key]
+    return [assignment for assignment in by_key.values() if assignment.value is not None
+            and (assignment.key in keys or any(_matches(assignment.key, key) for key in unnamed))]
+
+
+def _last_for_new_links(by_key: Mapping[str, Assignment], key: str, writes: Sequence[Assignment]) -> Assignment | None:
+    """Return the line that decides whether links forward that are created later. ``writes``: the lines of ``key``."""
+    deciding = _writes(by_key, [_FOR_NEW_LINKS[key]])
+    previous: str | None = "0"
+    for assignment in writes:
+        # For IPv4, the kernel copies the value to conf.default only if it changes.
+        if assignment.value != previous or key.startswith("net/ipv6/"):
+            deciding.append(assignment)
+        previous = assignment.value
+    return max(deciding, key=list(by_key.values()).index, default=None)
 
 
 def _matches(pattern: str, key: str) -> bool:

@@ -208,7 +208,7 @@ def test_heal_finishes_a_restore_that_was_killed_although_the_markers_exist(agen
     run(agent, kube_nat_chains, **SERVICES, remember=True)
     complete = everything(agent.node)
     chain = next(line[1:].split()[0] for line in complete["ipv4"].splitlines() if line.startswith(":KUBE-SEP-"))
-    agent.node.iptables("-t", "nat", "-F", chain)
+    agent.node.iptables("-t", "nat", "-D", chain, "1")
     assert agent.ok("heal") == ""
     for name in ("iptables", "iptables-nft"):
         shims.add(name + "-restore", 'kill -KILL "$PPID"')

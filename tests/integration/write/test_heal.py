@@ -123,6 +123,8 @@ def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> Non
 def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shims: Shims) -> None:
     apply_all(agent)
     before, files = everything(agent.node), agent.files()
+    # The first check after a change compares all rules of Services.
+    assert agent.ok("heal") == ""
     for tool in ("iptables", "ip6tables"):
         for name in (tool, f"{tool}-{agent.node.backend}"):
             for what in ("-save", "-restore"):

@@ -14,8 +14,15 @@ SYSTEMD_SYSCTL = "/usr/lib/systemd/systemd-sysctl"
 FORWARD = "net.ipv4.ip_forward"
 OWN = f"{FORWARD}=1\n"
 OFF = f"{FORWARD} = 0"
+DEFAULT_OFF = "net.ipv4.conf.default.forwarding = 0"
 #: The other files, and the one that wins. None stands for a link to /dev/null.
 CASES = {
+    "new links": ({"etc/99-a.conf": DEFAULT_OFF}, "etc/99-a.conf"),
+    "new links, earlier": ({"etc/10-a.conf": DEFAULT_OFF}, ""),
+    "new links, and a write without a change": (
+        {"etc/95-a.conf": DEFAULT_OFF, "etc/99-b.conf": "net.ipv4.conf.all.forwarding=1"}, "etc/95-a.conf"),
+    "only new links forward": ({"etc/95-a.conf": OFF, "etc/99-b.conf": "net.ipv4.conf.default.forwarding=1"},
+                               "etc/95-a.conf"),
     "later": ({"etc/99-a.conf": OFF}, "etc/99-a.conf"),
     "earlier": ({"etc/10-a.conf": OFF}, ""),
     "the name counts, not the directory": ({"usr/99-a.conf": OFF}, "usr/99-a.conf"),
@@ -29,7 +36,8 @@ CASES = {
     "a pattern skips a named key": ({"etc/99-a.conf": "net.ipv4.ip_forwar?=0"}, ""),
     "second name": ({"etc/99-a.conf": "net.ipv4.conf.all.forwarding=0"}, "etc/99-a.conf"),
     "pattern for the second name": ({"etc/99-a.conf": "net.ipv4.conf.*.forwarding=0"}, "etc/99-a.conf"),
-    "excluded": ({"etc/99-a.conf": "net.ipv4.conf.*.forwarding=0\n-net.ipv4.conf.all.forwarding"}, ""),
+    "excluded": ({"etc/99-a.conf": "net.ipv4.conf.*.forwarding=0\n-net.ipv4.conf.all.forwarding\n"
+                                   "-net.ipv4.conf.default.forwarding"}, ""),
     "an equal line keeps its place": ({"etc/10-a.conf": OWN, "etc/20-b.conf": "net.ipv4.conf.all.forwarding=0"},
                                       "etc/20-b.conf"),
 }
@@ -59,7 +67,9 @@ def test_a_warning_names_the_file_that_wins_at_boot(nft_node, tmp_path, files, w
     nft_node.exec("unshare", "--mount", "sh", "-ec",
                   f"mount --bind {tmp_path}/etc /etc/sysctl.d; mount --bind {tmp_path}/usr /usr/lib/sysctl.d; "
                   f"mount -t tmpfs tmpfs /run; cp -r {tmp_path}/run /run/sysctl.d; {SYSTEMD_SYSCTL} --prefix=/net/ipv4")
-    assert nft_node.exec("sysctl", "-n", FORWARD).strip() == ("0" if winner else "1")
+    nft_node.add_interface("later", [])
+    values = nft_node.exec("sysctl", "-n", FORWARD, "net.ipv4.conf.later.forwarding").split()
+    assert ("0" in values) == bool(winner)
 
 
 def test_sysctl_conf_counts_at_boot_only_through_a_link(tmp_path):

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The commands of the node agent that restore rules: ``restore`` after a reboot, and ``heal`` after a flush.
 
-``heal`` runs every 30 seconds. So the code that changes rules is only imported when something is missing.
+``heal`` runs every 30 seconds. So the code that compares or changes rules is only imported when it is needed.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
 from .markers import UNFINISHED_RESTORE, MarkerCheck
+from .schedule import ComparisonSchedule
 
 Log = Callable[[str], None]
 
@@ -50,7 +51,9 @@ def heal(state_dir: StateDir, log: Log) -> bool:
             if _is_damaged(state_dir, configurations, log):
                 return _reapply(state_dir, configurations, log)
             _finish_cleanup(log)
-            return True
+            # All chains of the other modules are markers.
+            return all(_compare_if_due(state_dir, configuration, log) for configuration in configurations
+                       if configuration.module == "kube_nat_chains")
     except LockedError:
         return True
 
@@ -77,6 +80,17 @@ def _is_damaged(state_dir: StateDir, configurations: Sequence[Configuration], lo
             log(f"{configuration.module}: missing: {text}")
             damaged = True
     return damaged
+
+
+def _compare_if_due(state_dir: StateDir, configuration: Configuration, log: Log) -> bool:
+    schedule = ComparisonSchedule()
+    if is_running(FOLLOW) or not schedule.is_due():
+        return True
+    from .comparison import compare_and_repair
+
+    has_succeeded = compare_and_repair(state_dir, configuration, schedule.has_other_addresses, log)
+    schedule.record(has_succeeded)
+    return has_succeeded
 
 
 def _finish_cleanup(log: Log) -> None:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
@@ -14,6 +14,7 @@ from ...finding import text_of
 from ...netfilter.errors import NetfilterError
 from ...netfilter.plan.summary import describe_counts
 from ...reconcile.context import RunContext
+from ...reconcile.dataplane import Dataplane
 from ...reconcile.failure import ReconcileError
 from ...reconcile.run import run
 from ...runtime_files import write_runtime_file
@@ -36,26 +37,38 @@ def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: L
     write_runtime_file(UNFINISHED_RESTORE, {"unfinished": True})
     half_written: list[str] = []
     configurations = list(configurations)
-    # Runs on a followed node keep its cluster file, so the objects that the follower has saved are newer.
-    followed = FollowedObjects(state_dir, log).read(configurations) if is_followed_node(state_dir) else {}
-    results = [_reapply(state_dir, configuration, objects_for(configuration, followed), log, half_written)
-               for configuration in configurations]
+    followed = followed_objects(state_dir, configurations, log)
+    results = [_reapply(state_dir, configuration, followed, log, half_written) for configuration in configurations]
     if not half_written:
         write_runtime_file(UNFINISHED_RESTORE, {})
     return all(results)
 
 
-def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]] | None, log: Log,
+def followed_objects(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> dict[str, list[Any]]:
+    """Return the objects that the follower has saved, by kind; none on a node without it."""
+    # Runs on a followed node keep its cluster file, so these objects are newer.
+    return FollowedObjects(state_dir, log).read(configurations) if is_followed_node(state_dir) else {}
+
+
+def prepare_run(state_dir: StateDir, configuration: Configuration,
+                followed: dict[str, list[Any]]) -> tuple[RunContext, Callable[[], Dataplane]]:
+    """Return the arguments of ``run`` for a configuration. Raises ``KeyError`` if it lacks an option."""
+    _check_cluster_file(state_dir, configuration)
+    module, objects = MODULES[configuration.module], objects_for(configuration, followed)
+    params = configuration.options_for_rerun(module.options)
+    context = RunContext(params, module.tables, applied_backends=configuration.backends())
+    context.read_ahead()
+    return context, partial(module.build, params, as_items(objects) if objects else None, context)
+
+
+def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]], log: Log,
              half_written: list[str]) -> bool:
     """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
-    module, objects = configuration.module, as_items(followed) if followed else None
+    module = configuration.module
     try:
-        _check_cluster_file(state_dir, configuration)
-        params = configuration.options_for_rerun(MODULES[module].options)
-        context = RunContext(params, MODULES[module].tables, applied_backends=configuration.backends())
-        context.read_ahead()
+        context, build = prepare_run(state_dir, configuration, followed)
         try:
-            done = run(context, partial(MODULES[module].build, params, objects, context))
+            done = run(context, build)
         finally:
             for warning in context.warnings:
                 log(f"{module}: warning: {text_of(warning)}")

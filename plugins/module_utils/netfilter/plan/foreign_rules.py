@@ -18,6 +18,11 @@ _HARMLESS_CHAINS = ("cali-", "KUBE-", "DOCKER", "CNI-", "FLANNEL-", "ts-", "LIBV
 _established_only = re.compile(r"(?<!! )--(?:ct)?state (?:RELATED|ESTABLISHED|,)+ ").search
 
 
+def is_chain_of_program(chain: str) -> bool:
+    """Return True if a known program writes the rules of a chain. Docker and the CNI leave one each to the user."""
+    return chain.startswith(_HARMLESS_CHAINS) and chain not in ("DOCKER-USER", "CNI-FORWARD", "CNI-ADMIN")
+
+
 def takes_packets(rule: str) -> bool:
     """Return True if the rule can decide about the first packet of a connection to a service."""
     target = target_of(rule)

@@ -17,6 +17,7 @@ from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.kernel.native_rules import has_placeholder
 from ...netfilter.model import CurrentSet
+from ...netfilter.plan.client_blocks import bypass_warnings
 from ...netfilter.plan.diff import rule_diffs, set_diffs
 from ...netfilter.plan.sets import keep_referenced_sets, plan_sets, without_repairs
 from ...netfilter.plan.summary import count_changes, count_members, own_hash, plan_hash
@@ -55,6 +56,10 @@ class IptablesPlan:
             self.changes = [_plan(state, context.warnings) for state in states]
             for change in () if self._options.is_audit or self._options.saves else self.changes:
                 _check_readable(change, may_replace=context.applied_backends is not None)
+            # This is for those who review a write. Audits and the node agent do not repeat it.
+            if context.with_repairs and context.applied_backends is None:
+                for state in states:
+                    context.warnings += bypass_warnings(state.current.dump.tables, state.desired)
         #: The rules at the end of the run. None if they were not read completely.
         self.rules: Sequence[CurrentRules] | None = [one.state.current for one in self.changes]
 

@@ -12,11 +12,12 @@ from ...netfilter.nftables.model import NftTable
 from ...text_enum import TextEnum
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Packets
-from ..model.ranges import ANY, Ranges, intersect, single, union
+from ..model.ranges import ANY, Ranges, contains, intersect, single, union
 from .affected import Destination, matching
 from .pools import by_addresses
 
 _PROXY_TABLE = "kube-proxy"
+_NODE_PORT_SET = "nodeport-ips"
 _PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES")
 
 
@@ -44,6 +45,30 @@ def cluster_ips(rules: RuleSet) -> Ranges:
     addresses = {model.destination(rule) for name, model in rules.models.items()
                  for rule in model.chains.get("KUBE-SERVICES", ()) if name.startswith("filter") or "cluster IP" in rule}
     return union([*by_addresses(in_set), *(single(address) for address in addresses if address is not None)])
+
+
+def node_port_addresses(rules: RuleSet) -> Ranges:
+    """Return the addresses that the rules list for node ports; none if all local addresses have them."""
+    table = rules.tables.get(_PROXY_TABLE)
+    sets = table.sets if isinstance(table, NftTable) else {}
+    in_set = sets[_NODE_PORT_SET].elements if _NODE_PORT_SET in sets else ()
+    addresses = {model.destination(rule) for model in rules.models.values()
+                 for rule in model.chains.get("KUBE-SERVICES", ()) if rule.endswith("-j KUBE-NODEPORTS")}
+    return union([*by_addresses(in_set), *(single(address) for address in addresses if address is not None)])
+
+
+def has_own_rule(rules: RuleSet, packets: Packets) -> bool:
+    """Return whether a rule names address and port of these packets, as for an external IP, but not for a node port."""
+    any_port = Destination(packets.destination, packets.protocol)
+    for model in rules.models.values():
+        for rule in (rule for texts in model.expanded().values() for rule in texts if _NODE_PORT_SET not in rule):
+            address = model.destination(rule)
+            if address is None or not contains(packets.destination, address):
+                continue
+            ports = {branch.entered.destination_port for branch in matching(model, rule, any_port)} - {ANY}
+            if intersect(union(ports), packets.destination_port):
+                return True
+    return False
 
 
 def has_proxy_rules(rules: RuleSet) -> bool:

@@ -46,11 +46,12 @@ from typing import NamedTuple
 from ...text_enum import TextEnum
 from ..model.ranges import ANY, Ranges, intersect, subtract, union
 from ..model.rules import ACCEPT
+from ..model.values import LOOPBACK
 from .classes import Outcome, Shares
 from .destinations import Destinations, is_translated
 from .difference import TrafficChange
 from .effects import STOPS, TOLERANCE, result_of
-from .frontends import has_proxy_rules
+from .frontends import has_own_rule, has_proxy_rules, node_port_addresses
 from .outcomes import foreign_address
 from .pools import ALL_HOSTS, MASQUERADED_POOLS, Pools, set_members
 from .traffic import RulesChange
@@ -106,6 +107,8 @@ class LossJudge:
     def failing_parts(self, change: TrafficChange, service: str) -> Iterator[Part]:
         """Yield the connections that fail after a change. ``service``: the one that they are about, if any."""
         packets, is_frontend = change.who.packets, bool(service) or is_translated(change)
+        if self._is_to_left_address(change):
+            return
         # Within each of these parts, all clients and all destinations are treated alike.
         clients = _divided(packets.source, self._pod_clients, self._old.masqueraded, self._new.masqueraded,
                            self._inside)
@@ -121,6 +124,22 @@ class LossJudge:
                 endpoints = subtract(union(outcome.address for outcome in change.after), self._inside_endpoints)
                 hosts = endpoints if failure == Failure.UNMASQUERADED and endpoints else addresses
                 yield Part(sources, hosts, failure, lost is not None)
+
+    def _is_to_left_address(self, change: TrafficChange) -> bool:
+        """Return whether these are node ports of an address that has left. Its new owner gets the connections."""
+        packets = change.who.packets
+        if subtract(packets.destination, self._left_addresses) or not is_translated(change):
+            return False
+        return not any(has_own_rule(rules, packets) for rules in (self._rules.before, self._rules.after))
+
+    @cached_property
+    def _left_addresses(self) -> Ranges:
+        """The addresses that lose their node ports, and that the node is known not to have."""
+        before, after = self._rules.before, self._rules.after
+        if not subtract(before.local, LOOPBACK[before.family]):
+            return ()
+        in_use = union([before.local, node_port_addresses(after), self._destinations.floating_ips])
+        return subtract(node_port_addresses(before), in_use)
 
     def _is_unused(self, change: TrafficChange, addresses: Ranges) -> bool:
         """Return whether connections could not work, because the node gets its first rules for Services.
