@@ -172,8 +172,7 @@ class ActionModule(ActionBase):
                 raise ValueError(f"modules: {short_repr(name)} is not one of {', '.join(ARGUMENTS)} with its options")
             found = {"cluster": snapshot.get("path") or self._variables.get("node_cluster") or None,
                      **given_options(ARGUMENTS[name]["argument_spec"], values or {})}
-            other_inputs = {one for group in ARGUMENTS[name].get("mutually_exclusive", ()) for one in group}
-            if not found["cluster"] or found.keys() & (other_inputs - {"cluster"}):
+            if not found["cluster"]:
                 del found["cluster"]
             is_collected = False
             if arguments["saves"]:

@@ -153,7 +153,7 @@ option_changes:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
-      the variable of the option.
+      the variable of the option. C(source) names the object or file from which the new value was detected.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict

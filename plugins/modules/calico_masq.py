@@ -30,7 +30,7 @@ options:
     description:
       - All IP pools of the cluster. Each item is an IPPool object, a List of IPPool objects, or a dictionary with the
         keys C(cidr) and C(masquerade). Traffic to addresses of a missing pool would be masqueraded.
-      - Use either this option or O(cluster), whose IPPool objects are used by default.
+      - They replace the IPPool objects in O(cluster), which are used by default.
     type: list
     elements: dict
   exclusive:
@@ -194,7 +194,7 @@ option_changes:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
-      the variable of the option.
+      the variable of the option. C(source) names the object or file from which the new value was detected.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict

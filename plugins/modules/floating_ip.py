@@ -27,7 +27,7 @@ extends_documentation_fragment:
 options:
   mappings:
     description:
-      - The floating IPs of the pods on this node. Use one of O(mappings), O(objects) and O(cluster).
+      - The floating IPs of the pods on this node. Either O(mappings) or O(objects) replaces those in O(cluster).
     type: list
     elements: dict
     suboptions:
@@ -82,7 +82,7 @@ options:
     description:
       - Whether floating IPs are enabled in Felix's configuration. If not, only endpoints of OpenStack get rules, as in
         Felix.
-      - Detected by default, from C(floatingIPs), if O(cluster) is used. Otherwise V(true).
+      - Detected by default, from C(floatingIPs), if the floating IPs come from O(cluster). Otherwise V(true).
       - If the module keeps floating IPs that a node already has although C(floatingIPs) is not enabled, it warns. Set
         this option to confirm or remove them.
     type: bool
@@ -188,7 +188,7 @@ option_changes:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
-      the variable of the option.
+      the variable of the option. C(source) names the object or file from which the new value was detected.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict

@@ -47,8 +47,7 @@ extends_documentation_fragment:
 options:
   services:
     description:
-      - Service objects. Use this option and O(endpoint_slices) instead of O(cluster) if a task defines the objects
-        itself.
+      - Service objects. This option and O(endpoint_slices) each replace the objects of their kind in O(cluster).
       - They have the form that C(kubectl get -o yaml) prints, as in the first example. C(apiVersion) and C(kind) can be
         left out. Other fields than the following are ignored, with a warning if they look misspelled.
       - C(metadata.name) is required. C(metadata.namespace) is V(default) by default.
@@ -347,7 +346,7 @@ option_changes:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
-      the variable of the option.
+      the variable of the option. C(source) names the object or file from which the new value was detected.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict

@@ -27,8 +27,8 @@ extends_documentation_fragment:
 options:
   cidrs:
     description:
-      - CIDRs and addresses of services to block, for both families. Use one of O(cidrs), O(bgp_configuration) and
-        O(cluster).
+      - CIDRs and addresses of services to block, for both families. Either O(cidrs) or O(bgp_configuration) replaces
+        those in O(cluster).
     type: list
     elements: str
   bgp_configuration:
@@ -154,7 +154,7 @@ option_changes:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
-      the variable of the option.
+      the variable of the option. C(source) names the object or file from which the new value was detected.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict

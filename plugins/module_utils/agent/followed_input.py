@@ -78,6 +78,8 @@ def is_followed_node(state_dir: StateDir) -> bool:
 
 def may_be_followed(task: ModuleOptions) -> bool:
     """Return whether the follower could write the rules of a task."""
+    if task.has_inline_data:
+        return False
     has_cluster = task.state == "present" and bool(task.cluster) and task.exclusive and not task.saves
     return has_cluster and not task.is_audit and is_followed_node(StateDir(task.state_dir))
 

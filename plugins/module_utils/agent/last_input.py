@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from ..blanks import Blank, read_blanks
 from ..cluster.file import parse_items, read_file
+from ..cluster.input import with_inline_services
 from ..cluster.own_node import node_names
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import read_runtime_file, write_runtime_file
@@ -107,10 +108,9 @@ def last_objects(task: ModuleOptions, recorded: Mapping[str, Any], stored: Confi
 
 def items_in(objects: Mapping[str, Any]) -> Sequence[Any]:
     """Return the Kubernetes objects that the options of ``kube_nat_chains`` give."""
-    if objects["cluster"]:
-        return parse_items(objects["cluster"], read_file(objects["cluster"]), trusted=True)
-    return [{**item, "kind": kind} for kind, option in (("Service", "services"), ("EndpointSlice", "endpoint_slices"))
-            for item in objects[option] or ()]
+    path = objects["cluster"]
+    in_file = parse_items(path, read_file(path), trusted=True) if path else []
+    return with_inline_services(in_file, objects.get("services"), objects.get("endpoint_slices"))
 
 
 def left_nodes(task: ModuleOptions, stored: Configuration) -> list[str]:
@@ -124,10 +124,11 @@ def left_nodes(task: ModuleOptions, stored: Configuration) -> list[str]:
 
 
 def other_readable_params(task: ModuleOptions, stored: Configuration) -> Mapping[str, Any]:
-    """Return the options of the last run whose objects can still be read; none if it had the task's cluster file."""
+    """Return the options of the last run whose objects can still be read; none if it had the task's file and lists."""
     for params in (recorded_params(stored.module), stored.params):
         if params and _has_old_objects(task, params):
-            return {} if task.cluster and params.get("cluster") == objects_of(task)["cluster"] else params
+            is_same = all(params.get(name) == value for name, value in objects_of(task).items())
+            return {} if task.cluster and is_same else params
     return {}
 
 

@@ -196,7 +196,7 @@ def _earlier_values(options: ModuleOptions, group: list[Blank],
     if is_blank(earlier):
         return {}, []
     if value is None and option in inputs:
-        return {**dict.fromkeys((*inputs, "cluster_sha256")), option: earlier}, group
+        return _with_earlier_input(options, option, params), group
     if option == "cluster" and value != earlier:
         return {"cluster": earlier, "cluster_sha256": None}, group
     if blank.is_part and value is not None:
@@ -205,9 +205,18 @@ def _earlier_values(options: ModuleOptions, group: list[Blank],
     return {option: value} if lost else {}, lost
 
 
+def _with_earlier_input(options: ModuleOptions, option: str, params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that change if one of the ``INPUTS`` is set again, as it is in ``params``."""
+    lists = options.inline_inputs()
+    if option == "cluster" and any(params.get(name) is not None for name in lists):
+        # The file did not give the entries.
+        return {option: params[option]}
+    return {**dict.fromkeys(lists), option: params[option]}
+
+
 def _source_ranges(options: ModuleOptions, objects: Sequence[Any] | None) -> Counter[str]:
     """Return the networks that the load balancers admit. ``objects`` replace the cluster file."""
-    services = objects or (items_in({"cluster": options.cluster}) if options.cluster else options.to_params())
+    services = options.to_params() if options.has_inline_data else objects or items_in({"cluster": options.cluster})
     return Counter(text for path, text in leaves(services) if _SOURCE_RANGES in path and not is_blank(text))
 
 

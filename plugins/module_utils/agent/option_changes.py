@@ -39,8 +39,26 @@ def option_changes(stored: Configuration, new: Configuration, observed: Mapping[
         values["backend"] = old_backend, new_backend
     values = with_observed(values, observed)
     names = [*(name for name in _FIRST if name in values), *sorted(values.keys() - _FIRST)]
-    return [{"name": name, "before": values[name][0], "after": values[name][1]} for name in names
-            if values[name][0] != values[name][1]]
+    return [_change(name, *values[name], detected.get(name)) for name in names if values[name][0] != values[name][1]]
+
+
+def _change(name: str, before: Any, after: Any, setting: Mapping[str, Any] | None) -> dict[str, Any]:
+    change = {"name": name, "before": before, "after": after}
+    if setting and _is_configured(setting):
+        change["source"] = str(setting["source"])
+    return change
+
+
+def configured_changes(last: Mapping[str, Any],
+                       detected: Mapping[str, Mapping[str, Any]]) -> dict[str, tuple[Any, Any]]:
+    """Return old and new value of the options that come from a configuration. ``last``: the values of the last run."""
+    return {name: (last[name], setting["value"]) for name, setting in detected.items()
+            if name in last and name not in _FIRST and _is_configured(setting)}
+
+
+def _is_configured(setting: Mapping[str, Any]) -> bool:
+    """Return whether a detected value has a source that somebody can edit, such as a FelixConfiguration."""
+    return not isinstance(setting["source"], Origin) or setting["source"] in (Origin.PROXY_CONFIG, Origin.NODE_OBJECT)
 
 
 def with_observed(known: Mapping[str, tuple[Any, Any]],

@@ -30,7 +30,7 @@ from .commit_confirm import guard, later_changes
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import contradictions
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
-from .entry_records import record_entries
+from .entry_records import read_record, record_entries
 from .followed_input import (
     FollowedInput,
     followed_input,
@@ -46,7 +46,7 @@ from .last_input import last_objects, left_nodes, objects_of, other_readable_par
 from .last_versions import last_stamp, older_on_node, record_stamp
 from .lock import locked
 from .lost_values import BlankJudge
-from .option_changes import given_changes, option_changes, with_observed
+from .option_changes import configured_changes, given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
 from .taken_over import has_other_objects, options_before
 
@@ -246,7 +246,10 @@ class _Session:
             result = result._replace(
                 has_same_objects=last_objects(self._task, recorded, self._stored) == objects_of(self._task))
             if replaced.params is None and self._task.exclusive:
-                observed = with_observed(given_changes(recorded, self._task, self._configuration), observed)
+                last = EarlierRuns(record=read_record(self._module.name)).last_settings
+                known = {**configured_changes(last, self._detection.detected or {}),
+                         **given_changes(recorded, self._task, self._configuration)}
+                observed = with_observed(known, observed)
         changes = option_changes(replaced, self._configuration, observed, self._detection.detected or {})
         return result._replace(option_changes=changes or None)
 

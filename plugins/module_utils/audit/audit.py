@@ -101,7 +101,7 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
         node.read_all()
     diagnosed = max(comparisons, key=lambda comparison: (comparison.compares_services, bool(comparison.objects)),
                     default=None)
-    audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
+    audits = [_audit_module(comparison, reads, changes if _is_affected(comparison, changes) else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
     audits = [_with_follower(audited, node) for audited in audits]
     if audits and (unreported := _unreported(node.warnings, audits)):
@@ -112,6 +112,11 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     warning = CHANGES_UNKNOWN.finding(
         f"the differences may be changes of the cluster during the audit: {changes.problem}")
     return [_with_warnings(audited, [warning]) for audited in audits]
+
+
+def _is_affected(comparison: Comparison, changes: Changes) -> bool:
+    """Return whether the entries of a module come from the cluster that has these changes."""
+    return comparison.params.cluster_sha256 == changes.sha256 and not comparison.params.has_inline_data
 
 
 def _with_follower(audited: ModuleAudit, node: NodeState) -> ModuleAudit:

@@ -108,6 +108,16 @@ def cluster_objects(options: ModuleOptions, objects: Sequence[Any] | None, warni
     return read_input(source, warnings) if objects is None and source else objects
 
 
+def with_inline_services(objects: Sequence[Any], services: Sequence[Any] | None,
+                         endpoint_slices: Sequence[Any] | None) -> Sequence[Any]:
+    """Return the objects of a cluster file, in which each list that is given replaces the objects of its kind."""
+    for kind, inline in (("Service", services), ("EndpointSlice", endpoint_slices)):
+        if inline is not None:
+            others = [item for item in objects if not isinstance(item, dict) or item.get("kind") != kind]
+            objects = [*others, *({**item, "kind": kind} for item in inline)]
+    return objects
+
+
 def objects_by_kind(objects: Sequence[Any], kinds: Sequence[str]) -> dict[str, list[Any]]:
     """Return the objects of these kinds by kind.
 

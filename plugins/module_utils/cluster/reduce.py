@@ -17,6 +17,7 @@ from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS, PROXY_CONFIG_KEY
 from .lenient import mapping_in, mappings_among
 
 PROXY_CONFIG_KIND = "KubeProxyConfiguration"
+KUBEADM_KIND = "ClusterConfiguration"
 _names_kind = re.compile(rf"""kind["']?\s*:\s*["']?{PROXY_CONFIG_KIND}""").search
 _OF_SERVER = ("uid", "resourceVersion")
 #: Higher levels take several times as long and save a few percent.
@@ -93,13 +94,28 @@ def proxy_config_keys(config_map: Any) -> list[str]:
 
 
 def with_proxy_config(items: list[Any]) -> list[Any]:
-    """Return the items with the first KubeProxyConfiguration as a ConfigMap, unless that has a configuration."""
+    """Return the items with the first KubeProxyConfiguration as a ConfigMap, unless that has a configuration.
+
+    As in kubeadm, the ``podSubnet`` of a ClusterConfiguration is the default of its ``clusterCIDR``.
+    """
     own = next((item for item in items if isinstance(item, dict) and item.get("kind") == PROXY_CONFIG_KIND), None)
-    if own is None or any(map(proxy_config_text, filter(is_proxy_config, items))):
+    pod_subnet = _pod_subnet(items)
+    if not (own or pod_subnet) or any(map(proxy_config_text, filter(is_proxy_config, items))):
         return items
+    configuration = own or {"kind": KUBEADM_KIND}
+    if pod_subnet and not configuration.get("clusterCIDR"):
+        configuration = {**configuration, "clusterCIDR": pod_subnet}
     return [*(item for item in items if item != own and not is_proxy_config(item)),
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
-             "data": {PROXY_CONFIG_KEY: json.dumps(own, default=str)}}]
+             "data": {PROXY_CONFIG_KEY: json.dumps(configuration, default=str)}}]
+
+
+def _pod_subnet(items: list[Any]) -> Any:
+    """Return the networks of pods in the first configuration of kubeadm; None if it has none."""
+    for item in mappings_among(items):
+        if item.get("kind") == KUBEADM_KIND and str(item.get("apiVersion")).startswith("kubeadm.k8s.io/"):
+            return mapping_in(item, "networking").get("podSubnet")
+    return None
 
 
 def has_calico(items: Iterable[Any]) -> bool:

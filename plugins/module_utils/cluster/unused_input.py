@@ -12,11 +12,11 @@ from typing import Any
 from ..messages import one_line, short_repr
 from .kept_fields import FLOATING_IPS_ANNOTATION
 from .lenient import mappings_among, value_at
-from .reduce import PROXY_CONFIG_KIND, is_proxy_config, proxy_config_keys, proxy_config_text
+from .reduce import KUBEADM_KIND, PROXY_CONFIG_KIND, is_proxy_config, proxy_config_keys, proxy_config_text
 
 #: A file with only such kinds is read for these warnings.
 WARNED_KINDS = (PROXY_CONFIG_KIND, "Endpoints", "Installation", "Deployment", "StatefulSet", "DaemonSet", "Job",
-                "CronJob")
+                "CronJob", KUBEADM_KIND)
 _TEMPLATES = (("spec", "template"), ("spec", "jobTemplate", "spec", "template"))
 _ByKind = Mapping[str, Sequence[Mapping[str, Any]]]
 

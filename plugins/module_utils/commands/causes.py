@@ -97,7 +97,7 @@ class _Search:
     def _read_objects(self, history: ModuleHistory) -> None:
         objects = history.new_objects
         if history.definition.name == "calico_masq":
-            pools = items_in(objects) if objects["cluster"] else objects["pools"]
+            pools = items_in(objects) if objects["pools"] is None else objects["pools"]
             self.result["balancer_pools"] = valid_networks([
                 value_at(pool, "spec", "cidr") for pool in mappings_among(pools)
                 if value_at(pool, "spec", "allowedUses") == ["LoadBalancer"]])

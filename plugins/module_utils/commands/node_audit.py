@@ -17,6 +17,7 @@ from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
 from ..cluster.file import parse_items
+from ..cluster.input import with_inline_services
 from ..cluster.workloads import WORKLOADS
 from ..diagnosis.check import tracebacks_to
 from ..diagnosis.networks.all_cnis import AGENTS
@@ -77,8 +78,14 @@ class AuditRequest(NamedTuple):
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
         objects = {sha256: parse_items(sha256, data, trusted=True) for sha256, data in self.clusters.items()}
+
+        def objects_of(params: Mapping[str, Any]) -> Sequence[Any] | None:
+            if (in_file := objects.get(params["cluster_sha256"])) is None:
+                return None
+            return with_inline_services(in_file, params.get("services"), params.get("endpoint_slices"))
+
         return [Comparison(MODULES[name], MODULES[name].options.from_params(params, check_mode=True),
-                           objects.get(params["cluster_sha256"]), name in self.by_default)
+                           objects_of(params), name in self.by_default)
                 for name, params in self.modules.items()]
 
     def entries(self) -> list[LogEntry]:

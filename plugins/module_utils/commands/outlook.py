@@ -14,7 +14,7 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import input_for_check, may_be_followed
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import items_in, other_readable_params
-from ..cluster.input import cluster_objects, with_one_file
+from ..cluster.input import cluster_objects, with_inline_services, with_one_file
 from ..expectations.node_check import NodeCheck
 from ..expectations.results import EXPECTED, ExpectationRequest
 from ..felix.address_names import FLOATING_IPS, POOLS
@@ -101,7 +101,8 @@ def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], param
         if followed is not None:
             return followed
     if task.state == "present" and task.cluster:
-        return cluster_objects(task, None, []) or ()
+        return with_inline_services(cluster_objects(task, None, []) or (), params.get("services"),
+                                    params.get("endpoint_slices"))
     if task.state != "present" or not definition.has_services:
         given = dict(other_readable_params(replace(task, cluster=None), last_configuration(state_dir, MODULE_ORDER[0])))
     return items_in(given) if given else ()

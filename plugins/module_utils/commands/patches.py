@@ -39,6 +39,9 @@ class ModuleHistory:
         module = self.definition.name
         self._old_options = earlier_values(self.definition.options,
                                            {change["name"]: change["before"] for change in edits["options"]})
+        #: The old objects would not give these values.
+        self._configured = earlier_values(self.definition.options, {
+            change["name"]: change["after"] for change in edits["options"] if "source" in change})
         self.new_objects = {**objects_of(task), "cluster": task.cluster}
         #: None if they are unknown.
         self.old_objects = last_objects(task, recorded_params(module),
@@ -59,7 +62,7 @@ class ModuleHistory:
             params.update(_params_for(self.old_objects))
         yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, params))
         for option in self._old_options:
-            params = {**params, option: final[option]}
+            params = {**params, option: self._configured.get(option, final[option])}
             yield Patch(OPTION, (self.definition, params), option)
         if has_edited_objects:
             yield Patch(OBJECTS, (self.definition, final))

@@ -187,6 +187,8 @@ class _Preview:
         traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of, self.limit) if plan else None
         warnings = [warning for warning in (*dataplane.warnings, *context.warnings) if warning not in old_warnings]
         warnings += foreign_source_warnings(traffic) if traffic else []
+        if sides.after.has_inline_data and not plan:
+            warnings.append(_OWN_ENTRIES)
         result = RunResult(plan.summary()._replace(notes=()), traffic=traffic,
                            detected=with_texts(sides.before.detected),
                            option_changes=sides.option_changes or None, is_node=sides.before.is_node,

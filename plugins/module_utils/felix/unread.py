@@ -55,14 +55,15 @@ def refuse_loss(options: CalicoOptions, context: RunContext, option: str, object
     ``option``: the option that has the objects, unless they are from the cluster file. ``sign``: such a rule.
     """
     if _would_lose(options, context, objects, kinds, sign):
-        source = f"cluster: {options.cluster}" if options.cluster else f"{option}: the list"
+        is_inline = options.has_inline_data and option in options.INPUTS
+        source = f"{option}: the list" if is_inline else f"cluster: {options.cluster}"
         advice = advice_for_last_entry(options) if option in options.INPUTS else ALLOW_EMPTY
         raise MissingKindError(describe_missing(source, kinds[:1]), consequence, advice)
 
 
 def advice_for_last_entry(options: CalicoOptions) -> str:
     """Return how to remove all entries. A role uses the cluster file as soon as the variable of a list is deleted."""
-    if not options.cluster:
+    if options.has_inline_data:
         return ALLOW_EMPTY
     return f"{ALLOW_EMPTY}. If you have deleted the list with the last entry of this node, set {options.INPUTS[0]}: []"
 
@@ -74,8 +75,11 @@ def refuse_lost_options(options: CalicoOptions, context: RunContext, objects: Se
         return
     for name, entry in options.felix_table().items():
         # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
-        may_be_reset = name in earlier.explicit and name != "enabled"
+        may_be_reset = options.has_inline_data if name == "enabled" else name in earlier.explicit
         if not entry.sign or name not in defaulted or may_be_reset:
+            continue
+        # Inline data needs no FelixConfiguration, unless the last run has detected this option.
+        if options.has_inline_data and earlier.last_settings.get(name, entry.default) == entry.default:
             continue
         if _would_lose(options, context, objects, ("FelixConfiguration",), entry.sign):
             raise _lost_option(options, name, earlier)

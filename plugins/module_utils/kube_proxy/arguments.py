@@ -74,8 +74,7 @@ class ProxyParams(ModuleOptions):
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:
-        return {**super().module_arguments(), "mutually_exclusive": [cls.INPUTS, ("cluster", "endpoint_slices")],
-                "required_by": {"endpoint_slices": ["services"]}}
+        return {**super().module_arguments(), "required_by": {"endpoint_slices": ["services"]}}
 
     def with_kept(self, kept: Mapping[str, Any]) -> ProxyParams:
         gate, cidrs = kept.get("localhost_gate"), kept.get("service_cidrs", [])

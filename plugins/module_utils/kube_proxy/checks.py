@@ -45,6 +45,7 @@ def unreachable_frontends(ports: Mapping[str, Sequence[ServicePort]], options: P
     for family, of_family in ports.items():
         try:
             yield from _closed_node_ports(family, options)
+            yield from _ignored_pod_networks(family, options)
             knows_pods = options.interface or any(parse_network(cidr).family == family for cidr in options.cidrs)
         except ValueError:
             # The computation of the rules fails for an invalid network, and names its option.
@@ -53,6 +54,17 @@ def unreachable_frontends(ports: Mapping[str, Sequence[ServicePort]], options: P
         if local and not knows_pods:
             yield (f"detect_local: no {family} network of pods is set, so pods reach the load balancer of "
                    f"{first_names(local)} only on nodes with an endpoint. Set its cidrs to the networks of the pods")
+
+
+def _ignored_pod_networks(family: str, options: ProxyOptions) -> Iterator[str]:
+    first = options.pod_cidr(family)
+    if first is None:
+        return
+    networks = [network.text for network in map(parse_network, filter(None, options.cidrs)) if network.family == family]
+    used = ip_network(first)
+    if ignored := [text for text in networks if ip_network(text)[0] not in used or ip_network(text)[-1] not in used]:
+        yield (f"detect_local: only the first {family} network counts, as in kube-proxy. That is {first}, so Services "
+               f"treat the pods of {first_names(ignored)} as external clients. Set one network that covers all pools")
 
 
 def _closed_node_ports(family: str, options: ProxyOptions) -> Iterator[str]:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
 
-from ..cluster.input import ClusterFile, node_name_of, read_input
+from ..cluster.input import ClusterFile, cluster_objects, node_name_of, with_inline_services
 from ..cluster.kinds import PROXY_KINDS, MissingKindError, describe_missing, missing_kinds
 from ..cluster.lenient import mappings_among
 from ..cluster.mistakes import find_mistakes
@@ -64,15 +64,15 @@ def build(params: ProxyParams, objects: Sequence[Any] | None, context: RunContex
 def cluster_for(params: ProxyParams, objects: Sequence[Any] | None, warnings: list[str]) -> Cluster:
     """Read the cluster that the parameters name. See :func:`build`."""
     source = ClusterFile.of(params)
-    if source is None:
-        objects = [*_of_kind("Service", "services", params.services or ()),
-                   *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())]
-        warnings += find_mistakes(objects)
-    elif objects is None:
-        objects = read_input(source, warnings)
+    objects = (cluster_objects(params, objects, warnings) or ()) if source else ()
+    if params.has_inline_data:
+        warnings += find_mistakes([*_of_kind("Service", "services", params.services or ()),
+                                   *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())])
+        objects, source = with_inline_services(objects, params.services, params.endpoint_slices), None
     cluster = read_cluster(objects, params.proxy_version)
     warnings += _check_kinds(objects, source, params.allow_empty)
-    if source is None and params.endpoint_slices is None and any(cluster.ports.values()):
+    lacks_slices = source is None and params.endpoint_slices is None and missing_kinds(objects, ["EndpointSlice"])
+    if lacks_slices and any(cluster.ports.values()):
         warnings.append("endpoint_slices is not set, so all services reject connections. Set it to [] if you want that")
     return cluster
 
@@ -141,6 +141,8 @@ def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
 
 def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:
     """Yield the kinds without which an audit has no verdict."""
+    if found.params.has_inline_data:
+        return
     yield from ("Service", "EndpointSlice")
     if "Node" not in read and _depends_on_node(found.params, found.objects or ()):
         yield "Node"

@@ -78,9 +78,9 @@ def vanished_services_check(params: ProxyParams, objects: Sequence[Any] | None, 
 
 
 def _service_names(inline: Sequence[Any] | None, objects: Sequence[Any] | None) -> set[str]:
-    """Return ``namespace/name`` of the Services in the option ``services`` and among the objects of a file."""
+    """Return ``namespace/name`` of the Services in the option ``services``, or else among the objects of a file."""
     in_file = [item for item in objects or () if isinstance(item, dict) and item.get("kind") == "Service"]
-    metadata = (mapping_in(service, "metadata") for service in (*(inline or ()), *in_file))
+    metadata = (mapping_in(service, "metadata") for service in (in_file if inline is None else inline))
     return {f"{fields.get('namespace') or 'default'}/{fields.get('name')}" for fields in metadata}
 
 
@@ -99,7 +99,7 @@ def _in_last_input(lacking: Sequence[_CoreServices], last: Mapping[str, Any], fa
     if set(last.get("families") or families).isdisjoint(families):
         return set()
     path = last.get("cluster")
-    if not path:
+    if not path or last.get("services") is not None:
         return _service_names(last.get("services"), None)
     try:
         content = decompress(path, read_file(path))
@@ -112,7 +112,7 @@ def _in_last_input(lacking: Sequence[_CoreServices], last: Mapping[str, Any], fa
 
 
 def _refusal(params: ProxyParams, vanished: Sequence[str]) -> NetfilterError:
-    source = "cluster: the export" if params.cluster else "services: the list"
+    source = "services: the list" if params.has_inline_data else "cluster: the export"
     return NetfilterError(
         f"{source} is incomplete: it lacks {' and '.join(vanished)}, which this node had until now. It probably "
         f"comes from kubectl get without -A, or was filtered. Nothing was written. To remove these Services, set "

@@ -43,6 +43,12 @@ class EarlierRuns(NamedTuple):
     #: True if it is certain that nftables has not changed since a run with the last-applied configuration.
     has_applied_tables: bool = False
 
+    @property
+    def last_settings(self) -> Mapping[str, Any]:
+        """The options that the entries had in the last run, also the detected ones. Empty if they are unknown."""
+        recorded = self.record.get("params")
+        return recorded if isinstance(recorded, dict) else self.stored
+
     def to_fact(self) -> tuple[Any, ...]:
         """Return what :func:`earlier_runs_on` reads."""
         return self.params, sorted(self.explicit), self.origins

@@ -87,7 +87,7 @@ class ModuleOptions(RunOptions):
     exclusive: bool = True
     allow_empty: bool = False
     review: bool = False
-    #: A run that computes rules needs exactly one of these options. Empty if it needs none.
+    #: A run that computes rules needs one of these options. Only ``cluster`` goes with another. Empty if it needs none.
     INPUTS: ClassVar[tuple[str, ...]] = ()
     #: The options that restrict what gets rules. Without their values, a node has more rules.
     LIMITS: ClassVar[tuple[str, ...]] = ()
@@ -97,13 +97,23 @@ class ModuleOptions(RunOptions):
         """Return the keyword arguments of ``AnsibleModule``."""
         if not cls.INPUTS:
             return {"argument_spec": cls.argument_spec()}
-        return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [cls.INPUTS],
+        return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [cls.inline_inputs()],
                 "required_if": [("state", state, cls.INPUTS, True) for state in _COMPUTING]}
 
     @classmethod
     def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
         """Convert validated parameters. Those of audits and previews have no stamp."""
         return super().from_params({"cluster_versions": None, **params}, check_mode)
+
+    @classmethod
+    def inline_inputs(cls) -> list[str]:
+        """Return the options whose entries replace those of the cluster file."""
+        return [name for name in cls.INPUTS if name != "cluster"]
+
+    @property
+    def has_inline_data(self) -> bool:
+        """True if the task lists its entries. A cluster file still gives configuration and all other objects."""
+        return any(getattr(self, name) is not None for name in self.inline_inputs())
 
     def with_kept(self: _Options, _kept: Mapping[str, Any]) -> _Options:
         """Return a copy with the values of ``ModuleDefinition.kept``. Raises ``ValueError`` if they are damaged."""

@@ -19,6 +19,7 @@ _NAMES = {"kube_nat_chains": r"KUBE-(?:SERVICES|SVC-|SEP-)|chain (?:service|endp
           "calico_masq": "cali-nat-outgoing", "floating_ip": "cali-fip-[ds]nat",
           "service_loop_block": "cali-cidr-block", "calico_host_ips": "cali[46]0this-host"}
 _needs_sets = re.compile(r'--match-set cali|xt match "?set').search
+_is_for_nft = re.compile(r"^[ \t]*(?:add )?(?:table|chain|rule) ", re.MULTILINE).search
 _includes = re.compile(r'^[ \t]*include[ \t]+"([^"\0]+)"', re.MULTILINE).findall
 _without_comments = re.compile(r"^[ \t]*#.*", re.MULTILINE).sub
 _MOST_FILES = 200
@@ -32,6 +33,9 @@ def saved_rule_warnings(module: str, folder: str = "/etc") -> Iterator[str]:
             if _needs_sets(text):
                 effect = ("It names IP sets. Unless these exist at boot, none of it is loaded, and the host starts "
                           "WITHOUT ITS FIREWALL")
+            elif _is_for_nft(text):
+                effect += (". nft may also reject rules that it has printed. Then none of it is loaded, and the host "
+                           "starts WITHOUT ITS FIREWALL")
             yield (f"{path} has a saved copy of the rules of kube-proxy or Calico. {effect}. Remove the chains and "
                    "rules with KUBE- or cali from it, and the tables kube-proxy and calico. Do not save the running "
                    "rules again")

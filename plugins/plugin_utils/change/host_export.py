@@ -71,7 +71,7 @@ class HostExport:
             return []
         if not has_all_pools:
             return list(map(printable, self._pods.on_other_nodes(node, options["mappings"])))
-        pools = self._pods.pools if options.get("cluster") else pool_networks_in(options.get("pools"))
+        pools = self._pods.pools if options.get("pools") is None else pool_networks_in(options["pools"])
         return list(self._pods.outside_of_pools(node, pools, check_type_list(options.get("families") or [*FAMILIES])))
 
     def request(self, expectations: Sequence[Expectation], sent: Mapping[str, _Options],

@@ -323,8 +323,6 @@ def _role_options(module: str, variables: Variables, is_node: bool,
         if option not in _OF_WRITING:
             blanks += _blanks_of_variables(option, spec, given, variables)
     values = Options(_with_a_value(values), sources).given(module).values
-    if _has_inline_data(module, values):
-        values.pop("cluster", None)
     if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
         values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
     return Options(values, sources), blanks
@@ -354,12 +352,6 @@ def _blanks_of_task(module: str, arguments: Mapping[str, Any]) -> list[Blank]:
 def _add_blanks(options: Options, blanks: Iterable[Blank]) -> None:
     if items := [blank._asdict() for blank in blanks]:
         options.values["blanks"] = items
-
-
-def _has_inline_data(module: str, values: Mapping[str, Any]) -> bool:
-    """Return whether an option replaces the cluster file."""
-    return any(option in values for group in ARGUMENTS[module].get("mutually_exclusive", ()) if "cluster" in group
-               for option in group if option != "cluster")
 
 
 def _option_value(names: list[str], variables: Variables, spec: Mapping[str, Any]) -> _Given:

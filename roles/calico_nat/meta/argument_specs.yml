@@ -99,8 +99,8 @@ argument_specs:
           - All IP pools of the cluster. Each item is an IPPool object, a List of
             IPPool objects, or a dictionary with the keys C(cidr) and C(masquerade).
             Traffic to addresses of a missing pool would be masqueraded.
-          - Use either this option or O(calico_nat_cluster), whose IPPool objects
-            are used by default.
+          - They replace the IPPool objects in O(calico_nat_cluster), which are
+            used by default.
         type: list
         elements: dict
       calico_nat_floating_ip_conntrack_cleanup:
@@ -112,15 +112,15 @@ argument_specs:
         description:
           - Whether floating IPs are enabled in Felix's configuration. If not, only
             endpoints of OpenStack get rules, as in Felix.
-          - Detected by default, from C(floatingIPs), if O(calico_nat_cluster) is
-            used. Otherwise V(true).
+          - Detected by default, from C(floatingIPs), if the floating IPs come from
+            O(calico_nat_cluster). Otherwise V(true).
           - If the module keeps floating IPs that a node already has although C(floatingIPs)
             is not enabled, it warns. Set this option to confirm or remove them.
         type: bool
       calico_nat_floating_ip_mappings:
         description:
-          - The floating IPs of the pods on this node. Use one of O(calico_nat_floating_ip_mappings),
-            O(calico_nat_floating_ip_objects) and O(calico_nat_cluster).
+          - The floating IPs of the pods on this node. Either O(calico_nat_floating_ip_mappings)
+            or O(calico_nat_floating_ip_objects) replaces those in O(calico_nat_cluster).
         type: list
         elements: dict
         options:
@@ -173,9 +173,9 @@ argument_specs:
         type: raw
       calico_nat_service_loop_block_cidrs:
         description:
-          - CIDRs and addresses of services to block, for both families. Use one
-            of O(calico_nat_service_loop_block_cidrs), O(calico_nat_service_loop_block_bgp_configuration)
-            and O(calico_nat_cluster).
+          - CIDRs and addresses of services to block, for both families. Either
+            O(calico_nat_service_loop_block_cidrs) or O(calico_nat_service_loop_block_bgp_configuration)
+            replaces those in O(calico_nat_cluster).
         type: list
         elements: str
       calico_nat_service_loop_block_pools:

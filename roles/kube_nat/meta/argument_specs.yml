@@ -209,8 +209,8 @@ argument_specs:
         default: auto
       kube_nat_services:
         description:
-          - Service objects. Use this option and O(kube_nat_endpoint_slices) instead
-            of O(kube_nat_cluster) if a task defines the objects itself.
+          - Service objects. This option and O(kube_nat_endpoint_slices) each replace
+            the objects of their kind in O(kube_nat_cluster).
           - They have the form that C(kubectl get -o yaml) prints, as in the first
             example. C(apiVersion) and C(kind) can be left out. Other fields than
             the following are ignored, with a warning if they look misspelled.

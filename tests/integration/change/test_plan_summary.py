@@ -136,7 +136,8 @@ def test_three_jobs_in_one_window(window):
         ("floating IP 198.51.100.10: node1 → node2. nothing on the nodes routes it to node2. Check that the "
          "network does", False),
         ("pool 10.245.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside. "
-         "it is outside kube-proxy's cluster CIDR 10.244.0.0/16, so Services treat its pods as external clients",
+         "it is outside kube-proxy's cluster CIDR 10.244.0.0/16, so Services treat its pods as external clients. "
+         "Only the first network of a family counts, so it must cover all pools",
          False),
         ("blocked range 10.96.0.0/12 is added on node[1-3]; unused addresses and ports are dropped, and Services keep "
          "working", False)]

@@ -5,11 +5,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
+import yaml
 from support.builders import endpoint, endpoint_slice, service
+from support.fleet import TOP
 from support.node import Node
 from support.pod_network import PodNetwork
 from support.traffic import REFUSED, Reply, replying_server, request, run_server
@@ -76,6 +79,23 @@ def test_the_external_policy_local_keeps_the_client_address_and_drops(network: P
     apply(network, REMOTE, externalTrafficPolicy="Local")
     assert request(network.client, "tcp", NODE, NODE_PORT, seconds=0.3) is None
     assert replying_server(network.pod_nodes[0], "tcp", NODE, NODE_PORT) == "pod1"
+
+
+@pytest.mark.slow
+def test_the_recipe_for_a_pool_lets_its_pods_reach_a_local_load_balancer(network: PodNetwork) -> None:
+    page = (TOP / "docs/guide/recipes.md").read_text(encoding="utf-8")
+    [recipe] = re.findall(r"^kube_nat_detect_local: (.*)", page, re.MULTILINE)
+    pod = network.pod_nodes[0]
+    pod.ip("addr", "add", "10.245.1.5/32", "dev", "eth0")
+    pod.ip("route", "replace", "default", "via", "169.254.1.1", "src", "10.245.1.5")
+    network.node.ip("route", "add", "10.245.1.5", "dev", "pod0")
+    arguments = apply(network, REMOTE, type="LoadBalancer", lb=["198.51.100.5"], externalTrafficPolicy="Local")
+    result = network.node.module(**{**arguments, "detect_local": yaml.safe_load(recipe)})
+    assert request(pod, "tcp", "198.51.100.5", 80) == Reply("pod1", "10.245.1.5")
+    assert "only the first" not in str(result.get("warnings"))
+    result = network.node.module(**{**arguments, "detect_local": {"cidrs": ["10.244.0.0/16", "10.245.0.0/16"]}})
+    assert request(pod, "tcp", "198.51.100.5", 80, seconds=0.3) is None
+    assert "only the first ipv4 network" in str(result["warnings"])
 
 
 @pytest.mark.slow

@@ -52,6 +52,19 @@ def test_the_configuration_of_kube_proxy_is_read_in_each_form(nft_node, tmp_path
     assert PROXY["clusterCIDR"] in nft_node.save("ipv4")
 
 
+@pytest.mark.parametrize(("others", "cidr"), [
+    ([], "10.66.0.0/16"), ([{**PROXY, "clusterCIDR": ""}], "10.66.0.0/16"), ([PROXY], "10.77.0.0/16"),
+    ([config_map("config.conf")], "10.77.0.0/16")])
+def test_the_pod_subnet_of_kubeadm_is_the_default_cluster_cidr(nft_node, tmp_path, others, cidr):
+    kubeadm = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration",
+               "networking": {"podSubnet": "10.66.0.0/16,fd00:66::/48"}}
+    for items in inputs(tmp_path, kubeadm, *others):
+        assert not find_mistakes(items)
+        assert cidr in str(reduce_objects(items))
+    assert changed(nft_node, cluster=str(tmp_path / "one.json"), remote_src=True, node_name="node-1")
+    assert f"! -s {cidr}" in nft_node.save("ipv4")
+
+
 @pytest.mark.parametrize(("objects", "text"), [
     ([PROXY, config_map("config.conf")], "a KubeProxyConfiguration is ignored"),
     ([config_map("config", "kube-proxy-config")], "ConfigMap kube-system/kube-proxy-config: data[config] is ignored"),
@@ -110,6 +123,7 @@ def test_a_saved_firewall_is_named_until_it_is_cured(nft_node, tmp_path):
         (tmp_path / name).write_text(text)
     [warning] = saved_rule_warnings("kube_nat_chains", str(tmp_path))
     assert warning.startswith(f"{tmp_path}/nft.d/saved ") and "old rules and endpoints" in warning
+    assert "WITHOUT ITS FIREWALL" in warning
     paths = [text.split()[0] for text in saved_rule_warnings("calico_masq", str(tmp_path)) if "WITHOUT" in text]
     assert paths == [f"{tmp_path}/iptables/rules.v4", f"{tmp_path}/sysconfig/ip6tables"]
     subprocess.run(["sed", "-i", "-E", "/KUBE-|cali[-:]/d", *paths], check=True)

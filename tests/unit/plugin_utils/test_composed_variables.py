@@ -46,9 +46,9 @@ def test_the_tables_name_variables_that_exist():
     ({"__b": [WEB], "__a": [MAIL]}, [MAIL, WEB]), ({"__a": [MAIL, WEB], "plain": [WEB]}, [WEB, MAIL]),
     ({"__a": [], "plain": None}, []), ({"__a": None}, None),
     ({"__a": [WEB, {**WEB, "internal": "fd00::6"}]}, [WEB, {**WEB, "internal": "fd00::6"}])])
-def test_entries_add_up_and_replace_the_cluster_file(lists, expected):
+def test_entries_add_up_beside_the_cluster_file(lists, expected):
     values = options(MAPPINGS, **lists).values
-    assert (values.get("mappings"), "cluster" in values) == (expected, expected is None)
+    assert (values.get("mappings"), "cluster" in values) == (expected, True)
 
 
 @pytest.mark.parametrize(("name", "lists", "message"), [

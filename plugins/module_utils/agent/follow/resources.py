@@ -22,6 +22,9 @@ KINDS = {
     "floating_ip": ("WorkloadEndpoint", "Pod"),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
 }
+#: ``inline_inputs`` of their options. Importing those would make each module load the code of all others.
+INLINE_INPUTS = {"kube_nat_chains": ["services"], "calico_masq": ["pools"], "floating_ip": ["mappings", "objects"],
+                 "service_loop_block": ["cidrs", "bgp_configuration"]}
 #: A cluster with rules always has such objects, so a list without them is held back.
 ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
 #: Updates do not wait for these kinds. A server may not know them, or the token may not be allowed to read them.
@@ -35,8 +38,15 @@ SERVICE_RESOURCES = (
 
 
 def follows_cluster(configuration: Configuration) -> bool:
-    """Return whether a module computes its rules from a cluster file, which live objects can replace."""
-    return configuration.module in KINDS and bool(configuration.params and configuration.params.get("cluster"))
+    """Return whether a module takes its entries from a cluster file, which live objects can replace."""
+    has_cluster = bool(configuration.params and configuration.params.get("cluster"))
+    return configuration.module in KINDS and has_cluster and not has_inline_data(configuration)
+
+
+def has_inline_data(configuration: Configuration) -> bool:
+    """Return whether the options of a module list its entries."""
+    params = configuration.params or {}
+    return any(params.get(name) is not None for name in INLINE_INPUTS.get(configuration.module, ()))
 
 
 def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:

@@ -205,7 +205,7 @@ def _families(configuration: Configuration, _options: CalicoOptions, _node: Node
 
 def _enabled(configuration: Configuration, options: CalicoOptions, _node: NodeState) -> Setting:
     """Return whether floating IPs are enabled. The parameter of Felix does not concern those that a task lists."""
-    return Setting(True, Origin.DEFAULT) if options.cluster is None else configuration.read("floatingips")
+    return Setting(True, Origin.DEFAULT) if options.has_inline_data else configuration.read("floatingips")
 
 
 def _forward_check(_configuration: Configuration, _options: CalicoOptions, node: NodeState) -> Setting:

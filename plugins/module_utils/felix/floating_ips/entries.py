@@ -28,7 +28,8 @@ _is_random = re.compile(r"--random-fully|fully-random").search
 
 def _read(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
     if options.mappings is None:
-        endpoints = options.objects or chain(*objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values())
+        exported = chain(*objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values())
+        endpoints = exported if options.objects is None else options.objects
         floating_ips, input_warnings = read_endpoints(endpoints, node_name_of(options.node_name))
     else:
         floating_ips, input_warnings = read_mappings(options.mappings)

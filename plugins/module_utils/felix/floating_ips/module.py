@@ -36,7 +36,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
     """
     warnings: list[str] = []
     endpoints = options.objects
-    cluster = ClusterFile.of(options)
+    cluster = None if options.has_inline_data else ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
         endpoints = list(chain.from_iterable(objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values()))
@@ -88,7 +88,7 @@ def _keep_floating_ips(options: FloatingIPOptions, settings: Mapping[str, Settin
 
 def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: RunContext) -> Iterator[str]:
     """Yield the kinds without which an audit has no verdict."""
-    if found.params.enabled and read.isdisjoint(WORKLOAD_KINDS):
+    if found.params.enabled and not found.params.has_inline_data and read.isdisjoint(WORKLOAD_KINDS):
         yield "Pod"
 
 

@@ -34,7 +34,7 @@ _is_random = re.compile(r"--random-fully|fully-random").search
 
 def _read(options: MasqueradeOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
     by_kind = objects_by_kind(objects, ("IPPool", "Node"))
-    pools, pool_warnings = read_pools(options.pools or by_kind["IPPool"])
+    pools, pool_warnings = read_pools(by_kind["IPPool"] if options.pools is None else options.pools)
     nodes = by_kind["Node"] if options.exclusions == POOLS_AND_HOSTS else []
     hosts, host_warnings = read_hosts(options.hosts or nodes, from_status=options.version.hosts_from_status)
     warnings += [*inline_mistakes("pools", options.pools or ()), *inline_mistakes("hosts", options.hosts),

@@ -42,7 +42,8 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
         found = objects_by_kind(objects, ("IPPool", "Node"))
-        pool_objects, source = found["IPPool"], describe_missing(f"cluster: {cluster.path}", ["IPPool"])
+        if options.pools is None:
+            pool_objects, source = found["IPPool"], describe_missing(f"cluster: {cluster.path}", ["IPPool"])
         if options.exclusions == POOLS_AND_HOSTS and not host_objects:
             host_objects = found["Node"]
             _refuse_loss_of_hosts(options, objects, context)
@@ -80,7 +81,8 @@ def _refuse_loss_of_hosts(options: MasqueradeOptions, objects: Sequence[Any], co
 
 def needed_kinds(found: Detection[MasqueradeOptions], _read: set[str], context: RunContext) -> Iterator[str]:
     """Yield the kinds without which an audit has no verdict."""
-    yield "IPPool"
+    if found.params.pools is None:
+        yield "IPPool"
     if found.params.exclusions == POOLS_AND_HOSTS and not found.params.hosts:
         yield "Node"
     # The newest version is the default, and it has another name for this set.

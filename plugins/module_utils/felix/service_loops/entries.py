@@ -23,7 +23,7 @@ _blocking = re.compile(r"(?:-d|ip6? daddr) ([0-9a-f.:/]+) (?:-j|counter) (drop|r
 
 
 def _read(options: ServiceLoopOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
-    if options.cluster is not None:
+    if not options.has_inline_data:
         configurations = objects_by_kind(objects, ("BGPConfiguration",))["BGPConfiguration"]
         cidrs, input_warnings = read_bgp_configuration(configurations, is_optional=True)
     elif options.bgp_configuration is None:

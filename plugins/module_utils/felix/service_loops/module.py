@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read_input
+from ...cluster.reduce import has_calico
 from ...netfilter.rules.addresses import parse_address
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection
@@ -31,13 +32,16 @@ def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, con
     """
     warnings: list[str] = []
     configurations = options.bgp_configuration
-    pool_objects = [{"cidr": one} if isinstance(one, str) else one for one in options.pools]
     cluster = ClusterFile.of(options)
+    exported_pools = []
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
         found = objects_by_kind(objects, ("BGPConfiguration", "IPPool"))
-        configurations = found["BGPConfiguration"]
-        pool_objects += found["IPPool"]
+        exported_pools = found["IPPool"]
+        if options.has_inline_data:
+            cluster = None
+        else:
+            configurations = found["BGPConfiguration"]
     if configurations is None:
         cidrs, cidr_warnings = read_cidrs(options.cidrs or ())
     else:
@@ -48,7 +52,7 @@ def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, con
         if (cluster or configurations) and options.action != DISABLED and not options.bpf:
             refuse_loss(options, context, "bgp_configuration", (objects or ()) if cluster else configurations,
                         ("BGPConfiguration",), Sign(CIDR_BLOCK), "This run would stop blocking service addresses")
-    pools, pool_warnings = read_pools(pool_objects)
+    pools, pool_warnings = read_pools(_pool_objects(options, exported_pools))
     warnings += inline_mistakes("pools", options.pools)
     # The addresses of load balancers are meant to be advertised and blocked.
     pool_networks = [pool.network for pool in pools if not pool.lb_only]
@@ -59,10 +63,17 @@ def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, con
         absent_rules, [*warnings, *cidr_warnings, *pool_warnings])
 
 
-def needed_kinds(_found: Detection[ServiceLoopOptions], read: set[str], _context: RunContext) -> Iterator[str]:
+def _pool_objects(options: ServiceLoopOptions, exported: Sequence[Any]) -> list[Any]:
+    if options.has_inline_data:
+        # The cluster need not have Calico, and other networks have a kind IPPool, too.
+        exported = [pool for pool in exported if has_calico([pool])]
+    return [*({"cidr": pool} if isinstance(pool, str) else pool for pool in options.pools), *exported]
+
+
+def needed_kinds(found: Detection[ServiceLoopOptions], read: set[str], _context: RunContext) -> Iterator[str]:
     """Yield the kinds without which an audit has no verdict."""
     # Most clusters with Calico have no BGPConfiguration. With IPPools, it counts as read if the node agrees.
-    if "IPPool" not in read:
+    if "IPPool" not in read and not found.params.has_inline_data:
         yield "BGPConfiguration"
 
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...cluster.lenient import value_at
-from ...cluster.reduce import is_proxy_config, proxy_config_text
+from ...cluster.reduce import KUBEADM_KIND, is_proxy_config, proxy_config_text
 from ...netfilter.rules.addresses import family_of, is_loopback, parse_address
 from ...reconcile.origin import Origin
 from ..options import IPTABLES
@@ -77,7 +77,9 @@ def configured_mode(objects: Iterable[Any]) -> str:
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
             configuration = json.loads(proxy_config_text(item))
-            return str(value_at(configuration, "mode") or IPTABLES).lower()
+            # kubeadm's own configuration says nothing about the mode.
+            if value_at(configuration, "kind") != KUBEADM_KIND:
+                return str(value_at(configuration, "mode") or IPTABLES).lower()
     return ""
 
 

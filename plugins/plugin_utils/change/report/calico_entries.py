@@ -148,5 +148,5 @@ def _outside_cluster_cidr(pool: str, outlooks: Iterable[Outlook]) -> Iterator[st
     for outlook in outlooks:
         if (cidrs := _of_family(pool, outlook.cluster_cidrs)) and _is_beyond(pool, cidrs):
             yield (f"it is outside kube-proxy's cluster CIDR {', '.join(cidrs)}, so Services treat its pods as "
-                   "external clients")
+                   "external clients. Only the first network of a family counts, so it must cover all pools")
             return

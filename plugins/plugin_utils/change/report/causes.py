@@ -49,6 +49,8 @@ class Edit(NamedTuple):
     new: str | None = None
     #: The option, if ``name`` is that of its module. For drift and unknown causes: the explanation.
     detail: str = ""
+    #: What gives an option its new value, if no variable does.
+    source: str = ""
 
     @property
     def title(self) -> str:
@@ -286,5 +288,5 @@ def _option_edits(modules: Sequence[ModuleResult]) -> dict[tuple[str, str], Edit
 def _option_edit(module: str, option: Mapping[str, Any]) -> Edit:
     old, new = format_value(option["before"]), format_value(option["after"])
     if option.get("variable"):
-        return Edit(EntryKind.OPTION, option["variable"], old, new)
-    return Edit(EntryKind.OPTION, module, old, new, option["name"])
+        return Edit(EntryKind.OPTION, option["variable"], old, new, source=option.get("source", ""))
+    return Edit(EntryKind.OPTION, module, old, new, option["name"], option.get("source", ""))

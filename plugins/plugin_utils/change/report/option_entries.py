@@ -38,7 +38,8 @@ def option_entry(by_value: Mapping[Edit, _ByHost]) -> Entry:
 def _values(by_value: Mapping[Edit, _ByHost]) -> str:
     by_old = defaultdict(list)
     for edit, by_host in by_value.items():
-        by_old[edit.old].append(f"{edit.new} on {compact_hosts(list(by_host))}" if len(by_value) > 1 else f"{edit.new}")
+        new = f"{edit.new} (from {edit.source})" if edit.source else f"{edit.new}"
+        by_old[edit.old].append(f"{new} on {compact_hosts(list(by_host))}" if len(by_value) > 1 else new)
     return first_of((f"{old} → {first_of(new_values)}" for old, new_values in by_old.items()), "; ")
 
 
