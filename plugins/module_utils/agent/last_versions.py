@@ -20,6 +20,7 @@ from ..cluster.versions import STAMPED, Versions, older_objects, pack, unpack, v
 from ..reconcile.states import ModuleOptions
 from ..state_dir import CACHE, CACHE_SUFFIX, StateDir
 from ..stored.format import StateError
+from .follow.resources import has_inline_data
 from .last_applied import MODULE_ORDER, Configuration, cluster_copy
 from .last_input import OBJECT_OPTIONS, items_in, objects_of, readable_cluster, recorded_params
 
@@ -44,7 +45,7 @@ def record_stamp(task: ModuleOptions) -> None:
 
 def last_stamp(task: ModuleOptions, stored: Configuration) -> str:
     """Return the stamp of the last run; empty if it is unknown, or if that run had the task's cluster file."""
-    params = recorded_params(stored.module) or stored.params or {}
+    params = source_of_entries(stored.module, recorded_params(stored.module) or stored.params or {})
     if _checksum(params) == task.cluster_sha256:
         return ""
     if stamp := _read_stamps(StateDir(task.state_dir)).get(_checksum(params)):
@@ -57,8 +58,16 @@ def last_stamp(task: ModuleOptions, stored: Configuration) -> str:
 
 def older_on_node(task: ModuleOptions, stored: Configuration) -> dict[str, str]:
     """Return ``older_objects`` for inline objects or a file on the node, which the controller has not read."""
-    export = _versions_in(objects_of(task))
+    export = _versions_in(source_of_entries(stored.module, objects_of(task)))
     return older_objects(stored.module, export, unpack(last_stamp(task, stored))) if export else {}
+
+
+def source_of_entries(module: str, params: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the parameters without their cluster file if inline data replaces all its entries."""
+    uses_exported_endpoints = params.get("services") is not None and params.get("endpoint_slices") is None
+    if has_inline_data(Configuration(module, dict(params))) and not uses_exported_endpoints:
+        return {**params, "cluster": None}
+    return params
 
 
 def _versions_in(params: Mapping[str, Any]) -> Versions:

@@ -43,7 +43,7 @@ from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
-from .last_versions import last_stamp, older_on_node, record_stamp
+from .last_versions import last_stamp, older_on_node, record_stamp, source_of_entries
 from .lock import locked
 from .lost_values import BlankJudge
 from .option_changes import configured_changes, given_changes, option_changes, with_observed
@@ -264,7 +264,7 @@ class _Session:
         """Look for older objects in a run that changes rules, before it replaces the records of the last run."""
         if self._followed_objects is not None or not (result.summary and result.summary.changed):
             return
-        if not self._task.cluster_sha256:
+        if not (self._task.cluster_sha256 and source_of_entries(self._module.name, objects_of(self._task))["cluster"]):
             self._older_objects = older_on_node(self._task, self._stored)
         elif self._task.cluster_versions and (stamp := last_stamp(self._task, self._stored)):
             self._last_stamp = self._module.name, stamp

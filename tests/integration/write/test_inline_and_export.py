@@ -139,6 +139,16 @@ def test_the_review_names_the_object_that_an_earlier_run_has_ignored(nft_node, t
     assert entry.effects
 
 
+def test_older_inline_objects_are_noticed_beside_an_export(nft_node, tmp_path):
+    def warns(version):
+        pool = calico("IPPool", cidr=f"10.{version}.0.0/16", natOutgoing=True)
+        pool["metadata"].update(uid="a", resourceVersion=str(version))
+        result = run(nft_node, MASQ, options(MASQ, tmp_path, [NODE], {"calico_nat_masq_pools": [pool]}))
+        return "older" in str(result.get("warnings"))
+
+    assert [warns(version) for version in (8, 9, 5)] == [False, False, True]
+
+
 @pytest.mark.parametrize("module", INLINE_INPUTS)
 def test_the_follower_does_not_replace_inline_data(module):
     assert follows_cluster(Configuration(module, {"cluster": "file"}))
