@@ -78,15 +78,18 @@ class ApiClient:
         #: The first one is in use.
         self._servers = list(access.servers)
         self._connection: _Connection | None = None
+        #: How many connections were opened. Behind a balancer, each can lead to another server.
+        self.connections = 0
         #: The last failure of each server, and the monotonic time before which it wants no request.
         self._failures: dict[str, tuple[ApiError, float]] = {}
 
     def get(self, path: str, query: Mapping[str, str], timeout: float) -> Iterator[bytes]:
-        """Yield the body of the response as it arrives. Raises :class:`ApiError`.
+        """Yield the body of the response as it arrives, after an empty part for the headers. Raises :class:`ApiError`.
 
         The caller reads it to its end, or calls :meth:`close`. ``timeout``: seconds for which the server may be silent.
         """
         with self._send(_Request(path, query, timeout)) as response:
+            yield b""
             try:
                 while part := response.read1(_READ_BYTES):
                     yield part
@@ -155,7 +158,7 @@ class ApiClient:
         raise ApiError(status, message.replace(token, "********") if token else message, retry_after)
 
     def _request(self, server: str, request: _Request, headers: Mapping[str, str]) -> HTTPResponse:
-        if self._connection is not None:
+        if self._connection is not None and self._connection.sock is not None:
             try:
                 return self._connection.exchange(request, headers)
             except socket.timeout:
@@ -164,6 +167,7 @@ class ApiClient:
                 # A server may close a connection between two requests.
                 self.close()
         self._connection = _Connection(server, self._access)
+        self.connections += 1
         return self._connection.exchange(request, headers)
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
 from ..messages import short_repr
-from .api_client import ApiError, ConnectionCut
+from .api_client import ApiClient, ApiError, ConnectionCut
 from .calico_groups import CalicoGroups
 from .listing import Listing, Pager, Resource, Transport, metadata_of
 
@@ -45,7 +45,7 @@ class WatchOptions(NamedTuple):
     may_poll: bool = False
     #: Seconds after which to look again whether Calico has moved to its other API group. No watch tells that.
     group_period: float = 60.0
-    #: Whether to ask after a failure if versions have gone back, as by a restore of etcd. No watch tells that.
+    #: Whether to ask on each new connection if versions have gone back, as by a restore of etcd. No watch tells that.
     checks_version: bool = False
     #: Takes the reason for which the objects may not be those that Calico reads.
     warn: Callable[[str], None] | None = None
@@ -111,6 +111,8 @@ class Watcher:
         self._delay = _FIRST_DELAY
         #: Whether something has failed since a watch has last reached its end.
         self._failing = False
+        #: The number of the connection whose server has reached our version; None if it may have another server now.
+        self._checked_connection: int | None = None
 
     def run(self, pause: Callable[[float], bool]) -> None:
         """Follow the resource until ``pause`` returns True. It waits so many seconds, or less to stop."""
@@ -121,11 +123,13 @@ class Watcher:
     def attempt(self, seconds: int) -> float:
         """Watch once for so many seconds, after a list if one is needed. Return the seconds until the next attempt."""
         try:
-            if not self.version or self._has_gone_back() or (
+            is_continued = bool(self.version) and not self._may_have_other_server()
+            if not self.version or (not is_continued and self._has_gone_back()) or (
                     time.monotonic() >= self._next_group_check and self._has_moved()):
                 self._list()
+                is_continued = False
             if not self.is_polling:
-                self._watch(seconds)
+                self._watch(seconds, is_continued)
         except (_Expired, ApiError, ValueError) as error:
             return self._handle(error)
         self._receiver.failed("")
@@ -138,6 +142,7 @@ class Watcher:
     def _handle(self, error: Exception) -> float:
         """Report a failure, and prepare the next attempt. Return the seconds until then."""
         was_failing, self._failing = self._failing, True
+        self._checked_connection = None
         self._transport.use_next_server()
         if not (isinstance(error, ApiError) and error.is_unavailable):
             # Lists also keep the objects nearly current while a server refuses all watches.
@@ -166,11 +171,17 @@ class Watcher:
         self._receiver.replace(items)
         self.path, self._best_path = path, groups.paths(self._resource)[0]
         self._reach(version, False)
+        self._checked_connection = self._connection()
+
+    def _connection(self) -> int:
+        return self._transport.connections if isinstance(self._transport, ApiClient) else 0
+
+    def _may_have_other_server(self) -> bool:
+        return self._options.checks_version and self._checked_connection != self._connection()
 
     def _has_gone_back(self) -> bool:
-        if not (self._failing and self._options.checks_version):
-            return False
         newest = next(Pager(self._transport, 1, self._options.silence).pages(self._resource, self.path)).version
+        self._checked_connection = self._connection()
         return not (str(newest).isdecimal() and self.version.isdecimal()) or int(newest) < int(self.version)
 
     def _has_moved(self) -> bool:
@@ -213,11 +224,14 @@ class Watcher:
 
     # --- changes ---
 
-    def _watch(self, seconds: int) -> None:
-        """Receive changes until the server ends the watch. Raises :class:`_Expired`."""
+    def _watch(self, seconds: int, is_continued: bool) -> None:
+        """Receive changes until the server ends the watch. Raises :class:`_Expired`.
+
+        ``is_continued``: no list or comparison of versions has preceded it, so it must not use a new connection.
+        """
         started, has_changes = time.monotonic(), False
         try:
-            for kind, item in self._events(self.path, seconds, resourceVersion=self.version):
+            for kind, item in self._events(self.path, seconds, is_continued, resourceVersion=self.version):
                 if kind == "DELETED" and self._resource.has_calico_groups and self.path == self._resource.paths[0]:
                     # The end of a migration deletes all objects of the old group.
                     self._transport.close()
@@ -239,15 +253,22 @@ class Watcher:
                 self.is_polling = True
                 return
             raise _Expired if error.status == 410 else error from None
-        if not has_changes and time.monotonic() - started < 1:
+        self._end_watch(time.monotonic() - started, seconds, has_changes)
+
+    def _end_watch(self, duration: float, requested: int, has_changes: bool) -> None:
+        if duration < requested:
+            # The server may be shutting down, behind an HTTP proxy that keeps our connection.
+            self._checked_connection = None
+        if not has_changes and duration < 1:
             # Do not repeat this without a pause.
             raise ApiError(0, f"{self._resource.kind}: the server ended the watch immediately")
         self._reach(self.version, True)
 
-    def _events(self, path: str, seconds: int, **query: str) -> Iterator[tuple[str, dict[str, Any]]]:
+    def _events(self, path: str, seconds: int, is_continued: bool = False,
+                **query: str) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield type and object of each event. Raises :class:`ApiError` and ``ValueError``."""
         query.update(self._resource.selectors, watch="true", allowWatchBookmarks="true", timeoutSeconds=str(seconds))
-        for line in self._lines(self._transport.get(path, query, self._options.silence)):
+        for line in self._lines(self._transport.get(path, query, self._options.silence), is_continued):
             event = json.loads(line)
             kind, item = (event.get("type"), event.get("object")) if isinstance(event, dict) else (None, None)
             if not isinstance(item, dict) or kind not in ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"):
@@ -256,10 +277,13 @@ class Watcher:
                 raise ApiError(int(item.get("code") or 0), f"{self._resource.kind}: {item.get('message')}")
             yield str(kind), item
 
-    def _lines(self, parts: Iterable[bytes]) -> Iterator[bytes]:
+    def _lines(self, parts: Iterable[bytes], is_continued: bool) -> Iterator[bytes]:
         """Yield the lines of a response. The server may send them in parts of any size."""
         rest = b""
         for part in parts:
+            if is_continued and self._may_have_other_server():
+                # A server accepts a version that it has not reached, and then sends nothing.
+                raise ConnectionCut(0, f"{self._resource.kind}: the connection was replaced between two watches")
             *lines, rest = (rest + part).split(b"\n")
             yield from filter(None, lines)
         if rest:

@@ -105,6 +105,32 @@ def test_the_next_server_replaces_an_overloaded_one(nft_node: Node, api: Cluster
         assert (watcher.log, len(overloaded.requests)) == ([], 1)
 
 
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize("way", ["next server", "balancer", "closed after each response"])
+def test_a_restore_is_noticed_on_a_new_connection_without_a_failure(nft_node, api, tmp_path, monkeypatch, way):
+    monkeypatch.setattr(watch, "_WATCH_SECONDS", (1, 1))
+    monkeypatch.setattr(watch, "_TRIAL_SECONDS", 1)
+    api.put(service(), service())
+    restored, backend = ClusterApi(), PORT
+    restored.put(service(), service(name="restored"))
+    if way == "closed after each response":
+        restored.headers["Connection"] = "close"
+    with (serve(restored, nft_node.listen(HOST, 6444), tmp_path) as server,
+          balancer(nft_node.listen(HOST, 6445), lambda: nft_node.connect(HOST, backend)) as between,
+          watching(nft_node, tmp_path, *([6445] if way == "balancer" else [PORT, 6444]),
+                   checks_version=True) as watcher):
+        for _attempt in range(3):
+            watcher.attempt()
+        assert sum("limit" in query for _path, query in api.requests) <= 1, "one comparison for each connection"
+        backend, api.errors[SERVICES] = 6444, 503
+        between.cut()
+        watcher.attempt()
+        watcher.attempt()
+        server.shutdown()
+        assert (len(watcher.services.items()), watcher.log) == (2, [])
+
+
 @pytest.mark.parametrize("as_date", [False, True])
 def test_retry_after_is_obeyed(nft_node: Node, api: ClusterApi, tmp_path: Path, as_date: bool) -> None:
     api.errors[SERVICES] = 429
