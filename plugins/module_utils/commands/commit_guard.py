@@ -156,7 +156,7 @@ def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Wa
         _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)
     if current is None:
         _warn_about_later_changes(options, warn)
-    for sentence in plan.not_restored:
+    for sentence in (*plan.not_restored, *plan.warnings):
         warn(f"{sentence}.")
     return plan
 

@@ -65,8 +65,9 @@ def test_a_handover_follows_from_its_first_write_and_rolls_back_only_options(mak
     site.move(12)
     site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 200)
     site.agent.guard("rolled_back", "run-1")
-    assert (site.pods(), site.mark(), site.agent.status()["applied"]) == ([12], [14], [])
-    site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 0)
+    assert (site.pods(), site.mark(), site.agent.status()["applied"]) == ([12], [14], ["kube_nat_chains"])
+    site.move(13)
+    assert (site.mark(), ask(site.node, 32100, "/", host=OWN)[0]) == ([14], 200)
 
 
 @pytest.mark.slow
@@ -76,8 +77,9 @@ def test_the_rollback_of_a_handover_undoes_an_option_that_the_old_rules_do_not_s
     site.agent.armed()
     site.run(guard="run-1", mode=mode, nodeport_addresses=[f"{SECOND}/32"])
     assert SECOND in site.rules()
-    site.agent.guard("rolled_back", "run-1")
+    result = site.agent.guard("rolled_back", "run-1")
     assert SECOND not in site.rules()
+    assert site.agent.status()["applied"] or "Start kube-proxy" in str(result["warnings"])
 
 
 @pytest.mark.slow

@@ -81,7 +81,8 @@ def test_a_flush_before_the_first_list_is_repaired(nft_agent: Agent, saved: str)
             program.wait_for_log("error 503")
             one.iptables("-t", "nat", "-F")
             program.wait(lambda: sorted(one.save("ipv4").splitlines()) == before)
-            program.wait(lambda: ask(one, 10256, "/healthz")[0] == 503)
+            program.wait_for_update(time.time() + 1)
+            program.wait(lambda: ask(one, 10256, "/healthz")[0] == (200 if saved == "objects" else 503))
 
 
 def test_a_chain_that_the_cluster_has_emptied_is_no_flush(nft_agent: Agent) -> None:

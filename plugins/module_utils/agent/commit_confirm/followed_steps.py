@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -27,10 +28,12 @@ from ..follow.followed import FollowedObjects, has_unsaved_objects, objects_for
 from ..follow.resources import follows_cluster
 from ..follow.sharing import FollowerState, ask_follower
 from ..followed_input import as_items
+from ..healing.markers import find_markers
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .guard import configurations_in_force
 from .snapshot import Snapshot
+from .successors import SERVICE_MODULE, running_proxies
 
 #: Seconds that a rollback waits for a follower that has just started.
 _LOADING_TIME = 10.0
@@ -81,7 +84,7 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
     for module in modules:
         old = snapshot.applied.get(module) or snapshot.taken_over.get(module)
         try:
-            new = last_applied.read(state_dir, PENDING, module) or last_applied.read(state_dir, APPLIED, module)
+            new = _newest_configuration(state_dir, module)
             if old is None or not follows_cluster(old) or (new and _leaves_rules(old, new)):
                 continue
             if new and _is_left_to_proxy(old, new):
@@ -95,6 +98,43 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
             # The snapshot needs neither valid objects nor a configuration.
             continue
     return steps
+
+
+def options_after_handover(state_dir: StateDir, snapshot: Snapshot) -> Configuration | None:
+    """Return the options of kube-proxy's rules, which the follower keeps if its handover is rolled back.
+
+    A rollback does not start kube-proxy. The result is None if that runs, or if the snapshot lacks these options.
+    """
+    old = snapshot.taken_over.get(SERVICE_MODULE)
+    if old is None or SERVICE_MODULE in snapshot.applied or running_proxies():
+        return None
+    # The follower needs only the options, so a damaged file must not stop the rollback.
+    with suppress(NetfilterError, ValueError, KeyError):
+        new = _newest_configuration(state_dir, SERVICE_MODULE)
+        if new and follows_cluster(new):
+            old = old.with_source_of(new)
+            if old.params == new.params:
+                return new
+        # The snapshot has the markers of the run's rules, which can be those of another mode.
+        return old._replace(markers=find_markers(_run(old, None, is_check=True)))
+    return old
+
+
+def idle_warnings(state_dir: StateDir, restored: Configuration | None) -> list[str]:
+    """Return a sentence without its full stop if the follower stops updating Services with this configuration."""
+    if restored and follows_cluster(restored):
+        return []
+    with suppress(NetfilterError):
+        new = _newest_configuration(state_dir, SERVICE_MODULE)
+        if new is None or not follows_cluster(new):
+            return []
+    advice = "Apply again before you stop kube-proxy" if running_proxies() else "Start kube-proxy, or apply again"
+    return ["after the rollback, nodenet-follow has no options for Services, so it neither updates their rules nor "
+            f"answers their health checks. {advice}"]
+
+
+def _newest_configuration(state_dir: StateDir, module: str) -> Configuration | None:
+    return last_applied.read(state_dir, PENDING, module) or last_applied.read(state_dir, APPLIED, module)
 
 
 def _is_left_to_proxy(old: Configuration, new: Configuration) -> bool:
@@ -126,7 +166,7 @@ def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, l
     return objects_for(present, saved)
 
 
-def _run(configuration: Configuration, objects: Sequence[Any], is_check: bool, diff_limit: int = 1) -> RunResult:
+def _run(configuration: Configuration, objects: Sequence[Any] | None, is_check: bool, diff_limit: int = 1) -> RunResult:
     module = MODULES[configuration.module]
     # The caller has decided which rules stay with kube-proxy or Felix.
     options = replace(configuration.options_for_rerun(module.options), takeover=True, check_mode=is_check,

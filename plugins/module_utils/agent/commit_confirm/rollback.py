@@ -44,7 +44,7 @@ from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
 from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
-from .successors import describe_successors, successors
+from .successors import SERVICE_MODULE, describe_successors, successors
 
 if TYPE_CHECKING:
     from .followed_steps import FollowedStep
@@ -72,10 +72,12 @@ class RollbackPlan(NamedTuple):
     records: Mapping[str, Record]
     #: The same for the records of options.
     options: Mapping[str, Record]
-    #: The last-applied configurations to restore. Those of a run that is not confirmed are only pending.
+    #: The last-applied configurations to restore. A run that is not confirmed needs one only after a handover.
     configurations: Sequence[Configuration] = ()
     #: Says which rules of the run stay, because kube-proxy or Felix manages them now.
     not_restored: Sequence[str] = ()
+    #: Says what stops working.
+    warnings: Sequence[str] = ()
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
@@ -146,8 +148,22 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     steps = _steps(snapshot, modules, _followed_steps(state_dir, snapshot, modules), lock_timeout, maybe_lost)
     # A run can replace a record without a write.
     recorded = [module for module in owned if module in written or module in snapshot.records]
+    kept, warnings = _left_to_follower(state_dir, snapshot, modules)
     return RollbackPlan(steps, _changed_records(snapshot, recorded), _option_records(snapshot, owned),
-                        not_restored=describe_successors(programs, written))
+                        list(kept.values()), describe_successors(programs, written), warnings)
+
+
+def _left_to_follower(state_dir: StateDir, snapshot: Snapshot,
+                      modules: Sequence[str]) -> tuple[dict[str, Configuration], list[str]]:
+    """Return the configurations that the follower needs besides the snapshot's, and a warning if it gets none."""
+    if SERVICE_MODULE not in modules or not is_followed_node(state_dir):
+        return {}, []
+    # This loads the code of all modules.
+    from .followed_steps import idle_warnings, options_after_handover
+
+    if kept := options_after_handover(state_dir, snapshot):
+        return {SERVICE_MODULE: kept}, []
+    return {}, idle_warnings(state_dir, snapshot.applied.get(SERVICE_MODULE))
 
 
 def _followed_steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[str]) -> list[FollowedStep]:
@@ -199,16 +215,19 @@ def _recording(log: Log) -> Iterator[None]:
 def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, lock_timeout: int = LOCK_TIMEOUT,
               rebooted: bool = False, takeover: bool = False) -> None:
     """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
-    def restore() -> tuple[list[str], Sequence[str]]:
+    def restore() -> tuple[list[str], RollbackPlan]:
         plan = plan_rollback(state_dir, armed, lock_timeout, rebooted, takeover)
-        return _restore(plan, log), plan.not_restored
+        return _restore(plan, log), plan
 
     log(f"rolling back run {armed.run_id}: {reason}")
-    restored, not_restored = again_after_hang(restore, log)
-    for sentence in not_restored:
+    restored, plan = again_after_hang(restore, log)
+    for sentence in (*plan.not_restored, *plan.warnings):
         log(f"warning: {sentence}")
-    _disarm(state_dir, armed, "; ".join([reason, *not_restored]), log)
-    nothing = "nothing" if not_restored else "nothing, because nothing had changed"
+    with _recording(log):
+        for configuration in plan.configurations:
+            last_applied.store(state_dir, configuration)
+    _disarm(state_dir, armed, "; ".join([reason, *plan.not_restored]), log)
+    nothing = "nothing" if plan.not_restored else "nothing, because nothing had changed"
     log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or nothing}")
 
 
@@ -244,12 +263,13 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
                          f"({state_dir.file(*guard.PREVIOUS_SNAPSHOT)} does not exist)")
     modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
     followed = _followed_steps(state_dir, previous, modules)
-    old = dict(previous.applied)
+    kept, warnings = _left_to_follower(state_dir, previous, modules)
+    old = {**previous.applied, **kept}
     old.update((step.label, step.configuration) for step in followed if step.label in previous.applied)
     configurations = [old.get(module, Configuration(module, None)) for module in modules
                       if last_applied.read(state_dir, APPLIED, module) != old.get(module)]
     return RollbackPlan(_steps(previous, modules, followed, lock_timeout), _changed_records(previous, modules),
-                        _option_records(previous, modules), configurations)
+                        _option_records(previous, modules), configurations, warnings=warnings)
 
 
 def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT) -> None:
@@ -302,8 +322,10 @@ def valid_configurations(state_dir: StateDir) -> list[Configuration]:
             if pending := last_applied.read(state_dir, PENDING, module):
                 configurations[module] = pending
     if guard.is_rolling_back(state_dir) and (previous := read_snapshot(state_dir, guard.PREVIOUS_SNAPSHOT)):
-        for module in guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN):
-            configurations[module] = previous.applied.get(module, Configuration(module, None))
+        modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
+        kept, _warnings = _left_to_follower(state_dir, previous, modules)
+        for module in modules:
+            configurations[module] = kept.get(module) or previous.applied.get(module, Configuration(module, None))
     return [configurations[module] for module in MODULE_ORDER
             if module in configurations and configurations[module].params is not None]
 

@@ -31,12 +31,17 @@ def successors(armed: ArmedGuard) -> dict[str, list[OtherProgram]]:
     A program that already ran when the guard was armed does not count: the run could only write with ``takeover``.
     """
     armed_at = clock.uptime() - armed.age
-    proxies = [program for program in running_programs(PROXY_PROGRAMS)
-               if program.name not in EMBEDDING_PROGRAMS or runs_proxy(program.pid)]
+    proxies = running_proxies()
     felix = running_programs(FELIX_PROGRAMS)
     programs = {module: proxies if module == SERVICE_MODULE else felix for module in MODULE_ORDER}
     return {module: owners for module, owners in programs.items()
             if owners and not any(_started_before(owner, armed_at) for owner in owners)}
+
+
+def running_proxies() -> list[OtherProgram]:
+    """Return the processes of kube-proxy, and of programs in which it is switched on."""
+    return [program for program in running_programs(PROXY_PROGRAMS)
+            if program.name not in EMBEDDING_PROGRAMS or runs_proxy(program.pid)]
 
 
 def describe_successors(programs: dict[str, list[OtherProgram]], modules: Collection[str]) -> list[str]:

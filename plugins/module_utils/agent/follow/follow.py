@@ -32,6 +32,7 @@ from ..healing.markers import MarkerCheck
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
 from .conntrack_timeouts import set_timeouts
+from .continuity import Continuity
 from .followed import FollowedObjects, objects_for
 from .garbage import GarbageCollector
 from .handover import PROXY_PORTS, PortHandover
@@ -86,6 +87,7 @@ class _Follower:
         self._state_dir, self._options, self._log = state_dir, options, log
         self._store = Store(options.max_service_loss_percent, log, options.loss_confirmation_period)
         self._followed = FollowedObjects(state_dir, log)
+        self._continuity = Continuity(options.sync_period, self._followed.changed_at())
         self._in_force = ObjectsInForce(self._store)
         self._program = os.path.realpath(sys.argv[0])
         self._watches = Watches(self._store, self._followed, options.access, log)
@@ -330,12 +332,17 @@ class _Follower:
         self._schedule.updated(started, now, not has_failed, has_compared)
         if self._errors:
             self._statistics.failed()
-        if is_loading:
+        if is_loading and self._continuity.has_kept_up and not has_failed:
+            self._statistics.idle()
+        elif is_loading:
             self._statistics.queued(time.time())
         elif not has_failed:
             self._statistics.updated(now - started, self._trigger_times)
             self._trigger_times = []
             write_runtime_file(FOLLOW_STARTS, {})
+            self._continuity.note(bool(self._kinds.get(KUBE_PROXY)))
+        elif KUBE_PROXY in self._errors and not self._statistics.healthy:
+            self._continuity.note(False)
         write_runtime_file(FOLLOW_STATUS, {"updated": time.time(), "errors": self._errors,
                                            "held_back": self._store.held_back(),
                                            "waiting_for": self._store.missing(), "outdated": self._store.problems()})
@@ -365,7 +372,7 @@ class _Follower:
                 break
 
     def _forget_other_modules(self) -> None:
-        """Drop what is known about modules that no longer have a configuration, as after the rollback of a handover."""
+        """Drop what is known about modules that no longer have a configuration, as after a rollback."""
         for module in (self._updaters.keys() | self._errors.keys()) - self._kinds.keys() - {""}:
             self._updaters.pop(module, None)
             self._errors.pop(module, None)

@@ -71,6 +71,11 @@ class Statistics:
                     self._latencies[name].add(max(0.0, now - trigger_time))
             self._last_updated, self._pending_since = now, 0.0
 
+    def idle(self) -> None:
+        """Note that no change can be applied until the API answers."""
+        with self._lock:
+            self._pending_since = 0.0
+
     def failed(self) -> None:
         """Note an update that failed."""
         with self._lock:
