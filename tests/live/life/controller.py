@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import shlex
+import shutil
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -22,6 +23,8 @@ from support.playbooks import PlaybookRun
 #: Keeps the guard armed until the test writes the probe's exit code.
 _PROBE = 'touch "$0.probing"; until [ -s "$0.code" ]; do sleep 0.2; done; exit "$(cat "$0.code")"'
 _LONGEST_RUN = 600
+SYNC_PERIOD = 10
+_COLLECTION = "ansible_collections/metal/nodenet"
 _ROLE = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}
 #: roles/node/README.md, "Review": a play that cannot look ahead needs this one before it.
 _FIRST_PLAY = {"hosts": "nodes", "gather_facts": False,
@@ -34,9 +37,10 @@ _PLAYBOOKS = {"site": [_ROLE], "serial": [_FIRST_PLAY, {**_ROLE, "serial": 1}],
 
 class LifeController:
     def __init__(self, folder, log):
-        self._top, self.folder, self._log, self._count = folder, folder / "controller", log, 0
+        self._top, self.folder, self._log, self.runs = folder, folder / "controller", log, 0
         #: The commit of the collection. Empty for this checkout.
         self.commit = ""
+        self._release = None
         (self.folder / "reports").mkdir(parents=True)
         for name, plays in _PLAYBOOKS.items():
             (self.folder / f"{name}.yml").write_text(json.dumps(plays))
@@ -52,7 +56,7 @@ class LifeController:
             # A step starts the healer's service, so that a replay has the same order of events.
             "persistence_heal_interval": 3600,
             "follow_kubeconfig": str(folder / "pki/kubeconfig"), "follow_token": "token-{{ inventory_hostname }}",
-            "follow_check_credentials": False, "follow_sync_period": 10}
+            "follow_check_credentials": False, "follow_sync_period": SYNC_PERIOD}
 
     def hand_over(self):
         """Become another controller, which has the repository and the reviews, but knows of no run."""
@@ -60,6 +64,21 @@ class LifeController:
         self.variables["nodenet_dir"] = str(self.folder / "reports")
         for name in ("last-run.json", "failed-attempts.json"):
             (self.folder / "reports" / name).unlink(missing_ok=True)
+
+    def install_next_release(self):
+        """Replace the collection by a copy whose node agent has one more line."""
+        installed = self._collections()
+        source = installed / _COLLECTION if installed else Path(__file__).parents[3]
+        self._release = self._top / f"release-{self.runs}"
+        target = self._release / _COLLECTION
+        for name in ("meta", "playbooks", "plugins", "roles"):
+            shutil.copytree(source / name, target / name)
+        shutil.copy(source / "galaxy.yml", target)
+        with open(target / "plugins/module_utils/agent/follow/follow.py", "a", encoding="utf-8") as file:
+            print(f"RELEASE = {self.runs}", file=file)
+
+    def _collections(self):
+        return self._release or (cached_collections(self.commit) if self.commit else "")
 
     def write_inventory(self, model, machines, **by_host):
         null = {NULLABLE[model.null]: None} if model.null else {}
@@ -74,7 +93,7 @@ class LifeController:
 
     def run(self, playbook, *options, meanwhile=None, probe=lambda _host: 0):
         """Run a playbook. ``meanwhile`` is called twice a second. ``probe`` returns the exit code for a host."""
-        collections = cached_collections(self.commit) if self.commit else ""
+        collections = self._collections()
         for path in self._top.glob("*.code"):
             path.unlink()
         command, start = ["ansible-playbook", "-i", "inventory.yml", playbook, *options], time.monotonic()
@@ -91,10 +110,10 @@ class LifeController:
             except BaseException:
                 self.kill()
                 raise
-        done, self._count = running.result(), self._count + 1
-        (self._top / f"run-{self._count}.log").write_text(done.stdout + done.stderr)
+        done, self.runs = running.result(), self.runs + 1
+        (self._top / f"run-{self.runs}.log").write_text(done.stdout + done.stderr)
         self._log(f"#   {shlex.join(command)}: exit {done.returncode} after {time.monotonic() - start:.0f} s, "
-                  f"run-{self._count}.log")
+                  f"run-{self.runs}.log")
         return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
     def kill(self):

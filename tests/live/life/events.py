@@ -27,6 +27,8 @@ PRECONDITIONS = {
     "stop_follower": lambda node: node.is_up and node.follower == "running",
     "lock_out": lambda node: node.is_followed and not node.is_old,
     "let_in": lambda node: node.is_up and node.is_locked_out,
+    "roll_back_handover": lambda node: node.is_up,
+    "release_in_outage": lambda node: node.is_followed and not node.is_old,
     "start_kube_proxy": lambda node: node.is_up and not node.has_kube_proxy,
     "stop_kube_proxy": lambda node: node.has_kube_proxy}
 

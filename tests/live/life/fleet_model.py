@@ -25,6 +25,8 @@ class Undo(NamedTuple):
     #: Those whose settings the run has changed, and no role since.
     modules: set
     has_followed_objects: bool
+    #: Whether the run has stored the first options for the follower while kube-proxy ran.
+    is_handover: bool
 
 
 @dataclass
@@ -66,6 +68,13 @@ class NodeModel:
     @property
     def is_followed(self):
         return self.shares_objects and self.stored.objects is not None and not self.has_kube_proxy
+
+    def keep_handover(self, old, new):
+        """Store the options of the rules before a handover. They did not show the limit for external IPs."""
+        self.stored = self.stored.taking(new, PROXY).taking(old, ("mode", "node_ports"))
+        self.has_followed_objects = True
+        if self.is_followed:
+            self.other_objects = None
 
     def restore(self):
         self.rules = self.stored.taking(self.rules, PROXY) if self.has_kube_proxy else self.stored
@@ -137,7 +146,8 @@ class FleetModel:
         changed = {module for module, fields in MODULES.items() for old in (node.rules, node.stored)
                    if old.taking(rules, fields) != old}
         if has_guard:
-            node.undo = Undo(self.runs, node.rules, node.stored, changed, node.has_followed_objects)
+            is_handover = node.has_kube_proxy and node.shares_objects and not node.stored.objects
+            node.undo = Undo(self.runs, node.rules, node.stored, changed, node.has_followed_objects, is_handover)
         elif node.undo:
             node.undo.modules.difference_update(changed)
         node.has_later_changes = not has_guard

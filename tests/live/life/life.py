@@ -14,6 +14,7 @@ from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
 from live.life.events import PRECONDITIONS, Events, is_possible
+from live.life.procedures import Procedures
 from live.life.steps import first_step, next_step
 from live.life.windows import Windows
 from live.life.world import BrokenPromise, World
@@ -32,6 +33,7 @@ class Life:
             self._world = World(stack, self.folder, self.log)
             self._events = Events(self._world)
             self._windows = Windows(self._world, self._events)
+            self._procedures = Procedures(self._world, self._events, self._windows)
             for step in steps:
                 # A shortened life can lack the step that made this one possible.
                 if step.name not in PRECONDITIONS or is_possible(self._world.model, step.name, step.arguments["host"]):
@@ -58,13 +60,16 @@ class Life:
             world.move_pod()
             world.check_connections()
         world.is_rolling = pods == "during"
-        owner = {"begin": self, "review": windows, "write": windows, "rollback": windows}.get(step.name, self._events)
+        owner = next(owner for owner in (self._events, windows, self._procedures, self) if hasattr(owner, step.name))
+        earlier_runs = world.controller.runs
         with self._events.api_outage() if arguments.pop("outage", False) else nullcontext():
             getattr(owner, step.name)(**arguments)
         world.is_rolling = False
         self.counts.update(step.kinds())
         if step.name == "write":
             self.counts[f"write was {windows.outcome}"] += 1
+        if world.controller.runs > earlier_runs:
+            world.check_following()
         world.check()
 
     def begin(self, mode="iptables", dataplane="iptables", current_endpoints=False, upgrade=False, absent=(),

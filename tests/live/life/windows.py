@@ -185,6 +185,8 @@ class Windows:
         has_fault = bool(fault) and victim in guarded
         self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
         written = self._note_write(way, run, hosts, guarded, victim if has_fault else "")
+        if has_fault and not model.nodes[victim].stored.objects and self._has_options(victim):
+            model.nodes[victim].keep_handover(change.old[victim], change.new[victim])
         demand(run.code or not has_fault, 3, f"the run succeeds after {fault}")
         demand(not set(written) & set(lacking), 4 if model.null else 1, f"{lacking} got a null or an incomplete export")
         if self.outcome == "refused":
@@ -314,11 +316,27 @@ class Windows:
         demand(not (run.code and nodes) or any(node.has_later_changes for node in nodes), 3, "the rollback has failed")
         for host, node in model.nodes.items():
             if not run.code and any(node is undone for undone in nodes):
-                model.roll_back(node)
+                self._note_rollback(host, run)
                 if node.has_kube_proxy:
                     # docs/runbook.md, "What is restored": restart kube-proxy after a rollback.
                     self._events.start_kube_proxy(host)
         self._world.check_connections(3)
+
+    def _note_rollback(self, host, run):
+        """docs/follow.md, "Roll back a handover": the follower keeps options, or the rollback warns."""
+        node = self._model.nodes[host]
+        undo, stored = node.undo, node.stored
+        self._model.roll_back(node)
+        if not node.follower or node.stored.objects or not stored.objects:
+            return
+        if not node.has_kube_proxy and undo.rules.objects and (undo.is_handover or self._has_options(host)):
+            node.keep_handover(undo.rules, stored)
+        else:
+            demand("nodenet-follow has no options" in run.flat, 8, f"the rollback does not warn about {host}")
+
+    def _has_options(self, host):
+        """Return whether a follower has options. After an unprepared handover, the manual allows both answers."""
+        return self._model.nodes[host].follower and "kube_nat_chains" in self._world.machines[host].status()["applied"]
 
 
 def _check_refusal(run, change, written):

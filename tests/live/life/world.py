@@ -12,7 +12,7 @@ from ipaddress import ip_address
 
 from live.life import traffic_model
 from live.life.cluster import LifeCluster
-from live.life.controller import LifeController
+from live.life.controller import SYNC_PERIOD, LifeController
 from live.life.fleet_model import FleetModel
 from live.life.machine import LifeMachine
 from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
@@ -28,7 +28,8 @@ PROMISES = {
     4: "a forbidden client is admitted only after an edit that says so",
     5: "a followed node never returns to an endpoint that it has left, and its health ports are true",
     6: "verify is ok without a warning only if the rules are right and whatever updates them works",
-    7: "a second run changes nothing, and the rules of another program are never touched"}
+    7: "a second run changes nothing, and the rules of another program are never touched",
+    8: "after each run, a follower still follows, unless a rollback has warned that it does not"}
 #: A follower pauses for up to 30 seconds after a failure.
 _SECONDS = 60
 _HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
@@ -132,6 +133,27 @@ class World:
         eventually(lambda: demand(set(self._pods_reached([host]).values()) == {self.model.pod}, 5,
                                   f"{host} does not follow the cluster while its guard is armed"))
         eventually(lambda: self._check_health(host, rules))
+
+    def check_following(self):
+        """Move a pod, and check that each follower that can reach the API leads to it."""
+        hosts = {host for host, node in self.model.nodes.items() if node.is_followed}
+        if hosts:
+            self.move_pod()
+        for host in sorted(hosts):
+            eventually(lambda host=host: demand(set(self._pods_reached([host]).values()) == {self.model.pod}, 8,
+                                                f"{host} does not lead to pod {self.model.pod}"))
+
+    def check_lasting_health(self, host):
+        """Check the health ports until a follower that has just started without the API would be late."""
+        def check():
+            status = self.machines[host].get("127.0.0.1", 10256)[0]
+            demand(status == 200, 5, f"/healthz of {host} answers {status}")
+            self._check_health(host, self.model.nodes[host].rules)
+
+        end = time.monotonic() + 3.5 * SYNC_PERIOD
+        while time.monotonic() < end:
+            time.sleep(SYNC_PERIOD / 2)
+            eventually(check)
 
     def check_connections(self, promise=0):
         """Return the real connections, which must be those of the model. ``promise``: what a difference breaks."""
