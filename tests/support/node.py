@@ -18,26 +18,26 @@ import secrets
 import signal
 import socket
 import subprocess
+import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import ModuleType
 from typing import Any
 
-from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.ansible_versions import patch_module_args
-from support.preloading import HAS_PATCHES, import_package
+from support.preloading import import_package
 
 _CLONE_NEWNET = 0x40000000
 _COUNTERS = re.compile(r"\[\d+:\d+\]")
 #: Names that differ from those of parallel and of killed test runs.
 _names = map(f"nodenet-test-{secrets.token_hex(4)}-{{}}".format, itertools.count())
-_WARNING = "warning: "
+_DISPLAYED = re.compile(r"\[WARNING]: ([^\n\x1b]*)")
 #: Wait 30 seconds for the xtables lock, because the legacy tools of all parallel tests share it.
 LOCK = ("-w", "30")
 
@@ -139,8 +139,8 @@ class Node:
         result: Result = json.loads(output.strip().splitlines()[-1])
         assert "traceback" not in result, result["traceback"]
         result.pop(DIFF_INDEX, None)
-        result["warnings"] = result.pop(WARNINGS, []) + [
-            json.loads(line[len(_WARNING):]) for line in output.splitlines() if line.startswith(_WARNING)]
+        returned = [text if isinstance(text, str) else text["event"]["msg"] for text in result.get("warnings", ())]
+        result["warnings"] = [*result.pop(WARNINGS, []), *returned, *_DISPLAYED.findall(output)]
         return result
 
     def four_ways(self, read: Callable[[], object] | None = None, /, **arguments: Any) -> Result:
@@ -243,10 +243,9 @@ def node(backend: str = "nft", mode: str = "iptables") -> Iterator[Node]:
 
 
 def _run_module(module: ModuleType, check: bool, arguments: Mapping[str, Any]) -> None:
-    if HAS_PATCHES:
-        # The tests import Ansible's controller code, which would send Ansible's own warnings to its display.
-        AnsibleModule.warn = lambda _self, text, **_options: print(_WARNING + json.dumps(text))
-    with patch_module_args({**arguments, "_ansible_check_mode": check, "_ansible_diff": True}):
+    # A process that has imported Ansible's controller displays the warnings of a module, and does not return them.
+    with contextlib.redirect_stderr(sys.stdout), patch_module_args(
+            {**arguments, "_ansible_check_mode": check, "_ansible_diff": True}):
         module.main()
 
 
