@@ -85,10 +85,16 @@ class ActionModule(Step):
         if not groups:
             return {}
         stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
-        has_only_losses = losses.keys() == stopped.keys()
-        message = f"{compact_hosts(stopped)}: {_REFUSED}" if has_only_losses else not_as_planned(stopped)
+        message = _message(groups, stopped, has_only_losses=losses.keys() == stopped.keys())
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
                 "msg": with_advice(message, fleet.verdict)}
+
+
+def _message(groups: dict[tuple[str, str], list[str]], stopped: dict[str, str], has_only_losses: bool) -> str:
+    if has_only_losses:
+        return f"{compact_hosts(stopped)}: {_REFUSED}"
+    return not_as_planned(stopped, [host for (outcome, _problem), hosts in groups.items()
+                                    if outcome == outcomes.UNREACHABLE for host in hosts])
 
 
 def _refusals(fleet: Fleet) -> dict[str, str]:

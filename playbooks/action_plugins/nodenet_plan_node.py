@@ -9,11 +9,12 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import note_pins
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import pins_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host import preview_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import PINS, Recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
@@ -41,7 +42,8 @@ class ActionModule(Step):
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
-            note_pins(self.host, settings, {name: modules.options(name) for name in plan.results}, *plan)
+            pins = pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan)
+            Recorder(results_dir, self.host, PINS).write(pins)
             plan = plan._replace(results=modules.with_causes(*plan))
         plan.record(results_dir, self.host, modules.gate)
         FINISHED.add(self.host)

@@ -10,7 +10,6 @@ With ``NODENET_NO_PATCHES``, each run is a new process.
 
 from __future__ import annotations
 
-import atexit
 import functools
 import gc
 import importlib
@@ -118,8 +117,8 @@ def _preload_collection() -> None:
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
     for package in ("module_utils", "modules", "plugin_utils.common", "plugin_utils.change"):
-        preloading.import_package(package, without=("play_review", "command_review", "role_review", "role_task"))
-    assert not [name for name in sys.modules if name.endswith(".play_review")], "it keeps the statistics of its run"
+        preloading.import_package(package, without=("command_review", "role_review", "role_task"))
+    assert not [name for name in sys.modules if name.endswith(".command_review")], "it keeps the state of its run"
     _load_plugins()
     _parse_roles()
     preloading.cache_templates(Path(constants.DEFAULT_LOCAL_TMP, "templates"))
@@ -193,8 +192,6 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
     except SystemExit as stop:
         code = int(stop.code or 0)
         if reviews := sys.modules.get("ansible_collections.metal.nodenet.plugins.plugin_utils.change.command_review"):
-            # The other functions would remove the files of the server.
-            atexit._clear()
             reviews.finish_command()
     finally:
         shutil.rmtree(own)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import shlex
 
 import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.accepted_names import accept_option
 
 from support.builders import endpoint_slice, service
 from support.calico import changed
@@ -85,5 +86,5 @@ class Site:
         return [name for name, saves in self.fleet.saves().items() if text in "".join(saves.values())]
 
     def printed_option(self):
-        page = (self.folder / self.plan).with_suffix(".md").read_text()
-        return shlex.split(page.partition("accept it with: ")[2].partition("\n")[0])
+        """Return the option that a refusal without a pin prints."""
+        return shlex.split(accept_option(self.fleet.read(self.plan)["verdict"]["accept"]))

@@ -18,6 +18,3 @@ ARGUMENTS: dict[str, dict[str, Any]] = {
     "service_loop_block": ServiceLoopOptions.module_arguments(),
     "calico_host_ips": HostIPOptions.module_arguments(),
 }
-# No variable, plan or audit has this option. It is added when a cluster file is sent.
-for _arguments in ARGUMENTS.values():
-    del _arguments["argument_spec"]["cluster_versions"]

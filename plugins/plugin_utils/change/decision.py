@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ...module_utils.reconcile.result import LOCKOUTS
 from ..common.host_notes import HostNotes
 from ..common.report.groups import module_result
-from ..common.report.results import OUTLOOK, Recorder
+from ..common.report.results import OUTLOOK, Recorder, recordable
 from ..common.report.values import first_of
 from .evidence import HostEvidence
 from .gate import Gate
@@ -37,18 +37,21 @@ class NodePlan(NamedTuple):
         """Whether a module changes rules or sets, and not only its last-applied configuration."""
         return any(result.get("plan_sha256") for result in self.results.values())
 
+    def recorded(self, gate: Gate) -> dict[str, dict[str, Any]]:
+        """Return the results as a report needs them. One from an earlier role keeps its own gate."""
+        return {name: recordable({**gate.as_fields(name), **result}) for name, result in self.results.items()}
+
     def record(self, folder: str, host: str, gate: Gate) -> None:
         """Write the results for a report about all hosts."""
-        for name, result in self.results.items():
-            Recorder(folder, host, name).write({**gate.as_fields(name), **result})
+        for name, result in self.recorded(gate).items():
+            Recorder(folder, host, name).write(result)
         if self.outlook:
             Recorder(folder, host, OUTLOOK).write(self.outlook)
 
     def evidence(self, gate: Gate, shown: ShownLosses | None = None) -> HostEvidence:
         """Return what a verdict needs of the results."""
         now = datetime.now(timezone.utc)
-        modules = [module_result(name, {**result, **gate.as_fields(name)}, now)
-                   for name, result in self.results.items()]
+        modules = [module_result(name, result, now) for name, result in self.recorded(gate).items()]
         return HostEvidence.of(modules, self.outlook, shown)
 
 

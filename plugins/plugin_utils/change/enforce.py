@@ -28,7 +28,7 @@ from .objects import fixed_part, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
 from .report.plan_file import PLAN_AGAIN, is_planned_input, read_plan, snapshot_path
 from .review import unreviewed
-from .review_files import is_replaced
+from .review_store import ReviewStore
 from .window_settings import WindowSettings
 
 _Results = Mapping[str, Mapping[str, Any]]
@@ -40,7 +40,7 @@ class EnforcedPlan:
     def __init__(self, name: str, current_endpoints: bool) -> None:
         """``name``: the path as the user wrote it. Raises ``StateError``."""
         path = os.path.realpath(os.path.expanduser(name))
-        if is_replaced(path):
+        if path in ReviewStore.read().replaced_plans:
             raise StateError(f"nodenet_plan: this run has replaced {name} with a new review, because an earlier play "
                              "was not pinned. Read that review, and pass it with -e nodenet_plan")
         self._name, self._plan = name, read_plan(path)

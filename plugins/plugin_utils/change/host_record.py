@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import hashlib
 import json
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ansible import context
 from ansible.utils.display import Display
 
 from ...module_utils.text_enum import TextEnum
@@ -86,8 +86,6 @@ class HostRecord:
     results: dict[str, StepResult] = field(default_factory=dict)
     #: The outlook, if the last execution has returned it.
     outlook: dict[str, Any] | None = None
-    #: The time after which the results are too old for a later task, in seconds since 1970.
-    expires: float = 0
     #: The ``judged_digest`` of the options of each module that the next verdict covers.
     judged: dict[str, str] = field(default_factory=dict)
     #: The same after a verdict has let the host write.
@@ -106,7 +104,8 @@ class HostRecord:
         record = cls(**json.loads(text))
         record.stage = ReviewStage(record.stage)
         record.results = {step: StepResult(*result) for step, result in record.results.items()}
-        if time.time() >= record.expires:
+        # A person decides when the next task runs, and may change the node before.
+        if context.CLIARGS.get("step"):
             record.forget_results()
         return record
 

@@ -9,11 +9,9 @@ guess costs an execution and nothing else. ``module_utils/commands/steps.py`` is
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible import context
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
@@ -35,8 +33,6 @@ from .host_record import STORED, HostRecord, StepResult, digest_of
 PERSISTENCE, GUARD_STATUS = "persistence", "guard_status"
 _MODULES = {BEFORE_RULES: "prepare_node", AFTER_RULES: "prepare_node", STORED: "node_agent",
             PERSISTENCE: "persist_rules", GUARD_STATUS: "commit_guard"}
-#: The seconds for which later tasks use the results of an execution. Each host of the batch adds one more.
-_LIFETIME = 30
 
 
 def steps_of_node(variables: Variables, modules: Sequence[str], prepares: bool, persists: bool) -> list[str]:
@@ -170,7 +166,6 @@ class HostSteps:
         if outcome.get("failed"):
             return outcome
         self._outcomes.append(outcome)
-        self._renew_results()
         self._record.outlook = outcome["outlook"]
         for warning in outcome["warnings_before_write"]:
             Display().warning(printable(f"{self._record.host}: {warning}"))
@@ -219,11 +214,6 @@ class HostSteps:
         result = action.run_module(options, self._variables.raw)
         self._record.results[step] = StepResult(digest_of(options.values), action.sent_arguments, result, is_check)
         return self._record.results[step]
-
-    def _renew_results(self) -> None:
-        """Set how long later tasks use the results. With ``--step``, a person decides when the next task runs."""
-        hosts = len(self._variables.raw.get("ansible_play_batch") or ())
-        self._record.expires = 0 if context.CLIARGS.get("step") else time.time() + _LIFETIME + hosts
 
     def _load(self, module: str, is_check: bool) -> Any:
         action = load_action(self._action, KUBE_PROXY, module, {}, self._variables.templar)

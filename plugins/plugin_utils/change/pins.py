@@ -8,13 +8,12 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ...module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
-from ..common.host_notes import HostNotes
 from ..common.protections import protects_less
 from ..common.settings import Options, role_variables
 from ..common.variable_table import VARIABLES, Pin
@@ -26,13 +25,13 @@ _ENTRIES = {"floating_ip": (FLOATING_IPS, "floating IP"), "calico_masq": (POOLS,
             "service_loop_block": (BLOCKED_RANGES, "blocked range")}
 _LONGEST_VALUE = 60
 _DIGEST = "sha256 "
-_NOTED = HostNotes("pins")
+#: The parts that a plan pins for one host.
+Pins = Mapping[str, dict[str, Any]]
 
 
-def note_pins(host: str, settings: WindowSettings, options: Mapping[str, Options],
-              results: Mapping[str, Mapping[str, Any]], outlook: Mapping[str, Any] | None,
-              is_later_part: bool = False) -> None:
-    """Keep the pins of a host for the report. ``options`` and ``results``: those of each module.
+def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: Mapping[str, Mapping[str, Any]],
+            outlook: Mapping[str, Any] | None, is_later_part: bool = False) -> Pins:
+    """Return the pins of a host. ``options`` and ``results``: those of each module.
 
     ``is_later_part``: an earlier role has other modules of the host.
     """
@@ -46,15 +45,16 @@ def note_pins(host: str, settings: WindowSettings, options: Mapping[str, Options
         # An outlook has not read the rules of a module without changes.
         "entries": {module: after[kind] for module, (kind, _title) in _ENTRIES.items()
                     if kind in after and results.get(module, {}).get("plan_sha256")}}
-    if is_later_part and (earlier := _NOTED.get(host)):
+    if is_later_part:
         # The earlier role will have added its rules to the shared chains.
         pins["own_changes"] = {module: result.get(OWN_SHA256, "") for module, result in results.items()}
-        pins = _joined(json.loads(earlier), pins)
-    _NOTED.add(host, json.dumps(pins))
+    return pins
 
 
-def _joined(earlier: Mapping[str, dict[str, Any]], later: Mapping[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
+def joined_pins(earlier: Pins, later: Pins) -> Pins:
     """Return the pins of two roles. ``parts`` has the same number for the modules of one role."""
+    if not earlier or "own_changes" not in later:
+        return later or earlier
     parts = earlier.get("parts") or dict.fromkeys(earlier["options"], 0)
     return {**{name: {**earlier.get(name, {}), **pinned} for name, pinned in later.items()},
             "parts": {**parts, **dict.fromkeys(later["options"], max(parts.values()) + 1)},
@@ -68,12 +68,11 @@ def option_edits(result: Mapping[str, Any]) -> list[str]:
     return [f"{change['name']}: {json.dumps(_short(change['after']))}" for change in result.get("option_changes") or ()]
 
 
-def stored_pins(hosts: Sequence[str]) -> dict[str, list[dict[str, Any]]]:
+def stored_pins(by_host: Mapping[str, Pins]) -> dict[str, list[dict[str, Any]]]:
     """Return ``pins`` of plan.json. It has each part once for the hosts on which it is equal."""
-    noted = _NOTED.all()
     groups: dict[str, dict[str, dict[str, Any]]] = {}
-    for host in filter(noted.__contains__, hosts):
-        for part, pinned in json.loads(noted[host]).items():
+    for host, pins in by_host.items():
+        for part, pinned in pins.items():
             group = groups.setdefault(part, {}).setdefault(json.dumps(pinned), {"hosts": [], "pinned": pinned})
             group["hosts"].append(host)
     return {part: list(by_content.values()) for part, by_content in groups.items()}

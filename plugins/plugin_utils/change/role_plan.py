@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -22,27 +22,29 @@ from ..common.node.rule_request import reduced_cluster
 from ..common.report.values import first_of
 from ..common.selection.running_playbook import running_playbook
 from ..common.templating import evaluate
-from .decision import NodePlan
-from .pins import note_pins
-from .report.fleet import Fleet
 from .report.write import write_review
-from .review_files import claim_files, names_in
+from .review_store import ReviewStore, file_name
 from .role_steps import RoleSteps
 from .role_uses import role_uses
+from .use_records import UseReview
 from .window import less_protection
-from .window_settings import HAS_SETTINGS
 
 
 def remove_last_review(role: RoleSteps) -> None:
-    """Remove the review of an earlier command, unless this one is pinned to it. Needs the lock of the reviews."""
-    claim_files(role.report_folder, role.name, lambda: len(role_uses()) > 1, lambda: set(_pinned_plans(role)))
+    """Remove the review of an earlier command, unless this one is pinned to it."""
+    with ReviewStore.locked() as store:
+        if file_name(role.name) not in store.names.get(role.report_folder, ()):
+            store.claim_files(role.report_folder, role.name, len(role_uses()) > 1, set(_pinned_plans(role)))
 
 
 def _pinned_plans(role: RoleSteps) -> Iterator[str]:
-    values = [use.value("nodenet_plan") for use in role_uses()]
-    if playbook := running_playbook():
-        values += [play.vars.get("nodenet_plan") for play in playbook.plays]
-    if not role.variables.raw.get("ansible_check_mode"):
+    is_check, playbook = role.variables.raw.get("ansible_check_mode"), running_playbook()
+    # The later roles of a check take part in its review.
+    reviewing = [use.play for use in role_uses() if is_check and use.distance > 0]
+    values = [use.value("nodenet_plan") for use in role_uses() if use.play not in reviewing]
+    if playbook:
+        values += [play.vars.get("nodenet_plan") for play in playbook.plays if play not in reviewing]
+    if not is_check:
         # The playbook may go on with apply, which the inventory pins.
         values.append(role.variables.raw.get("nodenet_plan"))
     for value in filter(None, values):
@@ -51,26 +53,21 @@ def _pinned_plans(role: RoleSteps) -> Iterator[str]:
             yield str(Path(str(evaluate(role.variables.templar, value))).expanduser().resolve())
 
 
-def note_for_plan(role: RoleSteps, plan: NodePlan, is_later_part: bool) -> str:
-    """Keep what a plan pins for a host. Return the files in ``node_cluster`` and what they were reduced to, if any."""
-    note_pins(role.host, role.window.settings, {name: role.options(name) for name in plan.results}, *plan,
-              is_later_part)
+def cluster_note(role: RoleSteps) -> str:
+    """Return the files in ``node_cluster`` and what they were reduced to; an empty text if there are none."""
     cluster = _node_cluster(role)
     return json.dumps(cluster) if cluster else ""
 
 
-def save_review(fleet: Fleet, folder: str, clusters: Collection[str]) -> tuple[list[str], str]:
-    """Write the files of a review, and return the result of ``write_review``. Raises ``OSError``.
-
-    ``clusters``: the different results of :func:`note_for_plan`.
-    """
-    if not (names := names_in(folder)):
+def save_review(review: UseReview, folder: str, names: Sequence[str]) -> tuple[list[str], str]:
+    """Write the files of a review under each name, and return the result of ``write_review``. Raises ``OSError``."""
+    if not names:
         return [f"This review is not saved, because nodenet_plan names the one in {folder}"], ""
     try:
-        snapshot = _shared_snapshot(clusters, Path(folder))
+        snapshot = _shared_snapshot(review.clusters, Path(folder))
     except ClusterFileError as error:
         raise OSError(str(error)) from None
-    results = [write_review(fleet, Path(folder), name, {**snapshot, HAS_SETTINGS: True}) for name in names]
+    results = [write_review(review.fleet, Path(folder), name, snapshot) for name in names]
     return results[0]
 
 

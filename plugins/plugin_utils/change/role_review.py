@@ -10,8 +10,6 @@ reviewed all hosts with ``tasks_from: review``.
 
 from __future__ import annotations
 
-import json
-from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
@@ -19,23 +17,26 @@ from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.commands.module_exit import LOST_VALUE
+from ...module_utils.reconcile.result import CAUSES
 from ..common.evaluated_once import forget_values
 from ..common.near_misses import refuse_near_misses
-from ..common.report.results import error_of
+from ..common.report.results import error_of, recordable
 from ..common.selection.host_pattern import count_beyond_limit
 from ..common.settings import Variables
 from ..common.step import INPUT_ERRORS
 from ..common.task_result import shown_as_skipped
 from ..common.variable_values import check_gate_values, warn_about_unused_entries, warn_about_window_variables
 from ..common.written import written_modules
-from .clearance import forget_handled_refusal, note_refusal, stop_if_refused, take_refusal
-from .command_review import CommandReview, finish_earlier_reviews
+from .clearance import forget_handled_refusal, stop_if_refused, take_refusal
+from .command_review import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
 from .decision import NodePlan, check_node
 from .host_record import HostRecord, ReviewStage
-from .play_review import CLUSTER, SENT, PlayReview, ReviewedPlay, failed_hosts, passed_hosts, statistics_of
-from .role_plan import note_for_plan, pin_problem, remove_last_review
+from .pins import pins_of
+from .review_store import ReviewStore, add_record, marker_of, read_records
+from .role_plan import cluster_note, pin_problem, remove_last_review
 from .role_steps import RoleSteps
 from .role_uses import later_hosts, role_uses
+from .use_records import RecordedUse, ReviewedUse, UseRecord, joined_record, review_uses
 
 #: The strategies that finish a task on all hosts of a batch before they start the next.
 _IN_STEP = ("linear", "debug", "mitogen_linear")
@@ -44,7 +45,7 @@ _LEFT = "an earlier task has failed, see above"
 
 def warn_about_partial_review(role: str, host: str, reason: str) -> None:
     """Warn that a real run judges losses without all hosts, unless an earlier play has judged them."""
-    if host not in passed_hosts(role):
+    if host not in ReviewStore.read().passed(role):
         Display().warning(
             f"With {reason}, this run cannot judge the losses of all hosts before its first write. It can stop after "
             "some hosts have changed, and refuse a floating IP that only moves. Check all hosts in a first play, "
@@ -60,8 +61,6 @@ class HostReview:
         self._is_check, self._play = bool(action._task.check_mode), action._task.get_play()
         self._host = str(variables.raw["inventory_hostname"])
         self._record = HostRecord.read(self._host)
-        #: What the review of the command needs of the host besides its changes, by file.
-        self._texts: dict[str, str] = {}
 
     def look(self) -> dict[str, Any]:
         """Get the results of all steps in one execution. The result tells the tasks when to judge the changes."""
@@ -70,9 +69,7 @@ class HostReview:
         forget_values(self._host)
         forget_handled_refusal(self._host)
         # With nodenet_results_only, the play makes its own report from the results of the modules.
-        has_own_report = self._variables.is_on("nodenet_results_only")
-        # A review stores results in a directory with the name of the host.
-        if has_own_report or Path(self._host).name != self._host or self._host == "..":
+        if self._variables.is_on("nodenet_results_only"):
             return shown_as_skipped()
         role = RoleSteps(self._action, self._variables, record)
         if role.is_removal and not role.gate.refused:
@@ -106,12 +103,11 @@ class HostReview:
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
 
     def _prepare(self, role: RoleSteps, has_modules: bool) -> None:
-        finish_earlier_reviews(str(self._play._uuid), self._hosts("ansible_play_hosts") if self._is_check else ())
+        finish_earlier_uses(str(self._play._uuid), waits=self._is_check)
         stop_if_refused(self._host, self._action._task)
         if has_modules:
             if role.report_folder:
-                with PlayReview.locked():
-                    remove_last_review(role)
+                remove_last_review(role)
             check_gate_values(role.variables, role.is_plan_given)
 
     def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:
@@ -120,7 +116,7 @@ class HostReview:
         for step, known in record.results.items():
             if known.result.get(LOST_VALUE):
                 return {"failed": True, "msg": f"{step}: {error_of(known.result)}"}
-        marker = PlayReview(record.review).marker
+        marker = marker_of(record.review)
         if judges:
             marker.touch()
             if reason := self._reason_for_parts():
@@ -132,32 +128,37 @@ class HostReview:
         record = self._record
         if record.stage != ReviewStage.OPEN:
             return shown_as_skipped()
-        role, review = RoleSteps(self._action, self._variables, record), PlayReview(record.review)
-        plan = None
+        role, found = RoleSteps(self._action, self._variables, record), None
         try:
-            if not record.error:
-                plan = self._plan(role, review)
+            if not record.error and (plan := self._plan(role)):
+                found = self._use_record(role, plan)
         except (AnsibleError, *INPUT_ERRORS) as error:
             record.error = str(getattr(error, "message", error))
             raise
         finally:
             record.stage = ReviewStage.JOINED
             if self._is_check:
-                record.results = {}
-            with review.locked():
+                record.results, record.outlook = {}, None
+            with ReviewStore.locked() as store:
                 record.save()
-                review.describe(ReviewedPlay(role.name, self._hosts("ansible_play_hosts_all"), role.report_folder,
-                                             role.is_pinned, count_beyond_limit(self._variables, self._action._task),
-                                             is_part=self._is_check and not role.is_removal))
-                if plan:
-                    review.add(self._host, plan, role.gate, role.window.shown_losses(self._host))
-                    for name, text in self._texts.items():
-                        review.add_text(self._host, name, text)
-                elif record.error:
-                    review.add_error(self._host, record.error)
+                if found or record.error:
+                    add_record(self._use(store, role), self._host, found or UseRecord(error=record.error))
         return role.with_ansible_fields({} if role.names() else shown_as_skipped())
 
-    def _plan(self, role: RoleSteps, review: PlayReview) -> NodePlan | None:
+    def _use(self, store: ReviewStore, role: RoleSteps) -> ReviewedUse:
+        """Return the running use, with what this host knows about it."""
+        use = store.use(self._record.review)
+        if use is None:
+            uses_so_far = sum(name.startswith(str(self._play._uuid)) for name in self._record.reviews)
+            use = ReviewedUse(self._record.review, role.name, self._hosts("ansible_play_hosts_all"),
+                              later_hosts(uses_so_far), self._is_check and not role.is_removal,
+                              count_beyond_limit(self._variables, self._action._task))
+            store.uses.append(use)
+        use.report_folder = role.report_folder or use.report_folder
+        use.is_pinned |= role.is_pinned
+        return use
+
+    def _plan(self, role: RoleSteps) -> NodePlan | None:
         """Return the changes of the host; None if it has no module, or if it is not as its plan says."""
         record = self._record
         if not record.are_steps_known and not role.names():
@@ -172,37 +173,50 @@ class HostReview:
         if record.error:
             return None
         # The entries and routes of an unchanged host matter for the changes of others, which may not be known yet.
-        plan, failure = check_node(role, role.window, review.marker.exists() or bool(self._reason_for_parts()),
-                                   is_summarised=True)
+        needs_outlook = marker_of(record.review).exists() or bool(self._reason_for_parts())
+        plan, failure = check_node(role, role.window, needs_outlook, is_summarised=True)
         if failure and not failure.get("refused"):
             raise AnsibleActionFail(error_of(failure))
         if failure:
             record.error = error_of(failure)
             return None
-        if self._is_check and not role.is_removal:
-            plan = self._as_part(role, plan)
-        return plan._replace(results=role.with_causes(*plan))
+        return plan
 
-    def _as_part(self, role: RoleSteps, plan: NodePlan) -> NodePlan:
-        """Return the changes together with those that earlier roles have found on the host."""
-        with PlayReview.locked():
-            others = CommandReview().other_modules(self._host, plan.results)
+    def _use_record(self, role: RoleSteps, plan: NodePlan) -> UseRecord:
+        """Return the changes, with their effects together with those that earlier roles have found on the host."""
+        record = UseRecord(shown=role.window.shown_losses(self._host), sent=dict(role.sent))
+        earlier = self._earlier_record(role)
+        others = {name: {**result, CAUSES: {}} for name, result in earlier.results.items() if name not in plan.results}
         if role.report_folder:
-            self._texts[CLUSTER] = note_for_plan(role, plan, is_later_part=bool(others))
-        role.sent.update({name: sent for name, (sent, _result) in others.items()})
-        self._texts[SENT] = json.dumps(role.sent, default=str)
-        if not others:
-            return plan
-        results = {name: plan.results.get(name) or others[name][1] for name in MODULE_ORDER if name in role.sent}
-        self._record.outlook = None
-        return NodePlan(results, role.outlook(results, is_gate=True))
+            options = {name: role.options(name) for name in plan.results}
+            record = record._replace(pins=pins_of(role.window.settings, options, *plan, is_later_part=bool(others)),
+                                     cluster=cluster_note(role))
+        if others:
+            role.sent, self._record.outlook = {**earlier.sent, **role.sent}, None
+            results = {name: plan.results.get(name) or others[name] for name in MODULE_ORDER if name in role.sent}
+            plan = NodePlan(results, role.outlook(results, is_gate=True))
+        plan = plan._replace(results=role.with_causes(*plan))
+        return record._replace(results=plan.recorded(role.gate), outlook=recordable(plan.outlook or {}))
+
+    def _earlier_record(self, role: RoleSteps) -> UseRecord:
+        if not self._is_check or role.is_removal:
+            return UseRecord()
+        records = [record for use in ReviewStore.read().parts
+                   for record in read_records(use, [self._host]).records.values()]
+        return joined_record(records) if records and self._host not in written_modules() else UseRecord()
 
     def summarise(self) -> dict[str, Any]:
         """Judge the changes, unless the task of another host has done that. Return ``refusal``, and the statistics."""
-        review, statistics = PlayReview(self._record.review), {}
-        with review.locked():
-            if self._record.review and review.has(self._host) and (not self._is_check or self._is_complete(review)):
-                statistics = dict(self._judge(review))
+        statistics = {}
+        with ReviewStore.locked() as store:
+            use = store.use(self._record.review)
+            if use and self._host in use.waiting and (not self._is_check or self._is_complete(use)):
+                records = self._covered_records(use)
+                if self._is_check:
+                    end_use(store, use, waits=bool(use.later_hosts))
+                else:
+                    self._judge_writes(store, use, records)
+                statistics = statistics_of(store)
         return {"refusal": take_refusal(self._host), **statistics}
 
     def refuse(self) -> dict[str, Any]:
@@ -210,46 +224,35 @@ class HostReview:
         stop_if_refused(self._host, self._action._task)
         return {}
 
-    def _judge(self, review: PlayReview) -> Any:
-        hosts, remaining = self._hosts("ansible_play_hosts_all"), self._hosts("ansible_play_hosts")
-        records = self._covered_records(review, hosts, remaining)
-        later = later_hosts(sum(name.startswith(str(self._play._uuid)) for name in self._record.reviews))
-        if not self._is_check:
-            return self._judge_writes(review, records, [*remaining, *later])
-        fleet = review.read(hosts)
-        refusal = CommandReview().end_part(review, fleet, later)
-        review.close(kept=() if refusal else review.hosts())
-        return statistics_of(fleet)
-
-    def _judge_writes(self, review: PlayReview, records: list[HostRecord], to_write: list[str]) -> Any:
+    def _judge_writes(self, store: ReviewStore, use: ReviewedUse, records: list[HostRecord]) -> None:
         """Judge the hosts with those that have been written or will be, as far as an earlier review has read them."""
-        own, passed = review.hosts(), passed_hosts(review.play.role)
-        review.add_from_passed({*to_write, *written_modules()} - failed_hosts())
-        fleet = review.read(dict.fromkeys([*review.play.hosts, *passed]), is_whole=len(role_uses()) < 2)
-        refusal = review.refusal_of(fleet)
-        # An earlier play has shown the changes of all hosts.
-        is_known = review.hosts() != own and {*own} <= {*passed} and not refusal
-        if not is_known:
-            review.show(fleet, refusal)
-        if refusal:
-            note_refusal(review.play.hosts, refusal)
-            review.close()
-            return statistics_of(fleet)
+        own, use.waiting, passed = use.waiting, [], store.passed(use.role)
+        marker_of(use.name).unlink(missing_ok=True)
+        writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules()}
+        others = sorted(writing.intersection(passed).difference(own, RUN.failed_hosts() or ()))
+        known = {host: read_records(passed[host], [host]).records[host] for host in others}
+        [review] = review_uses([RecordedUse(use, {**known, **read_records(use, own).records})],
+                               is_whole=len(role_uses()) < 2)
+        is_shown_by_earlier_play = bool(others) and all(host in passed for host in own)
+        if review.is_refused or not is_shown_by_earlier_play:
+            show_review(store, review)
+        if review.is_refused:
+            return
         for record in records:
-            if record.host not in fleet.failed:
+            if record.host not in review.fleet.failed:
                 record.approved = record.judged
                 record.save()
-        review.close(kept={host for floating in fleet.verdict.floating_ips for host in floating.joined})
-        return {} if is_known else statistics_of(fleet)
+        use.passed += {host for floating in review.fleet.verdict.floating_ips for host in floating.joined} & {*own}
 
-    def _covered_records(self, review: PlayReview, hosts: list[str], remaining: list[str]) -> list[HostRecord]:
-        """Add the hosts that have failed to a review, and return the records of those that have begun it."""
-        records = [record for record in map(HostRecord.read, hosts) if record.review == self._record.review]
-        review.add_absent(set(hosts).difference(remaining, (record.host for record in records)))
+    def _covered_records(self, use: ReviewedUse) -> list[HostRecord]:
+        """Add the hosts that have failed to a use, and return the records of those that have begun it."""
+        remaining = self._hosts("ansible_play_hosts")
+        records = [record for record in map(HostRecord.read, use.hosts) if record.review == use.name]
+        add_failed_hosts(use, set(use.hosts).difference(remaining, (record.host for record in records)))
         for record in records:
             if record.stage == ReviewStage.OPEN and record.host not in remaining:
-                review.add_error(record.host, record.error or _LEFT)
-        return [record for record in records if review.has(record.host)]
+                add_record(use, record.host, UseRecord(error=record.error or _LEFT))
+        return [record for record in records if record.host in use.waiting]
 
     def _reason_for_parts(self) -> str:
         """Return why other hosts may reach the role only after this one has left it; an empty text if none can."""
@@ -258,10 +261,10 @@ class HostReview:
             return f"the strategy {strategy}"
         return "serial" if len(self._hosts("ansible_play_batch")) < len(self._hosts("ansible_play_hosts")) else ""
 
-    def _is_complete(self, review: PlayReview) -> bool:
+    def _is_complete(self, use: ReviewedUse) -> bool:
         """Return whether no more host can join a review. If that is unknown, ``finish_command`` ends it."""
         remaining, reason = self._hosts("ansible_play_hosts"), self._reason_for_parts()
-        if not reason or all(map(review.has, reversed(remaining))):
+        if not reason or {*remaining} <= {*use.waiting}:
             return True
         is_in_order = reason == "serial" and self._play.order in (None, "inventory")
         return is_in_order and remaining[-1] in self._hosts("ansible_play_batch")

@@ -18,6 +18,7 @@ from ..common.variable_origin import is_set_beside_inventory
 from .host_record import HostRecord, ReviewStage
 from .host_steps import steps_of_node
 from .modules import Demands, NodeModules
+from .review_store import ReviewStore
 from .window import Window
 from .window_settings import role_settings
 
@@ -47,7 +48,11 @@ class RoleSteps(NodeModules):
     @cached_property
     def is_pinned(self) -> bool:
         """Whether the run must write only what a plan has shown. The inventory names a plan only for apply."""
-        return not self.is_removal and self.is_plan_given and bool(resolve(self.variables, "nodenet_plan"))
+        if self.is_removal or not self.is_plan_given or not (plan := resolve(self.variables, "nodenet_plan")):
+            return False
+        # An earlier play of a check has begun to make this plan.
+        is_check = self._task.check_mode and self.variables.raw.get("ansible_check_mode")
+        return not (is_check and ReviewStore.read().saves(Path(plan).expanduser().resolve()))
 
     @cached_property
     def is_plan_given(self) -> bool:

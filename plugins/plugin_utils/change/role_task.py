@@ -17,7 +17,7 @@ from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
 from .clearance import forget_handled_refusal
 from .host_record import HostRecord, ReviewStage
 from .host_steps import needs_stored
-from .play_review import PlayReview
+from .review_store import marker_of
 from .role_review import warn_about_partial_review
 from .role_steps import RoleSteps
 from .runs import end_failed_attempt
@@ -73,7 +73,7 @@ def _add_to_review(role: RoleSteps, module: str, result: dict[str, Any]) -> None
     if result.get("failed"):
         record.error = f"{module}: {error_of(result)}"
     elif result.get("changed"):
-        PlayReview(record.review).marker.touch()
+        marker_of(record.review).touch()
     # A module knows only the old rules of the others, and nothing of other nodes.
     if role.names() != [KUBE_PROXY] or not record.are_steps_known:
         result[IS_SUMMARISED] = True

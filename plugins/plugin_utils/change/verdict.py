@@ -127,11 +127,16 @@ class Verdict:
         """The harms that stop a run."""
         return [harm for harm in self.harms if harm.ruling == Ruling.REFUSED]
 
-    @property
-    def accept_option(self) -> str:
-        """The arguments that accept what is refused and can be accepted; empty if there is no such harm."""
-        can_be_accepted = any(harm.subject and harm.is_shown for harm in self.refused)
-        return accept_option(self.exact_names) if can_be_accepted else ""
+    def accept_option(self, is_pinned: bool = False) -> str:
+        """Return the arguments that accept what is refused and can be accepted; empty if there is no such harm.
+
+        A pin limits each name to the losses of its plan, so the names need no codes.
+        """
+        if not any(harm.subject and harm.is_shown for harm in self.refused):
+            return ""
+        subjects = {harm.subject for harm in self.harms} if is_pinned else set()
+        bare = {name: name.partition("@")[0] for name in self.exact_names}
+        return accept_option(subject if subject in subjects else name for name, subject in bare.items())
 
     def harms_of(self, subjects: Iterable[str], hosts: Collection[str]) -> list[Harm]:
         """Return the harms of some subjects that concern some of the hosts."""

@@ -14,6 +14,7 @@ from contextlib import ExitStack
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.calico import prepare
+from support.playbooks import run_playbook
 from support.site import Site
 
 pytestmark = pytest.mark.slow
@@ -60,6 +61,9 @@ def test_two_plays_have_one_review_and_a_later_refusal_names_what_was_written(si
     site.export(without=["shop/cart"])
     site.set(**GATE)
     options = printed(site.review().failed("2 nodes: 2 to change"))
+    assert options == ["-e", "nodenet_accept=shop/cart", "-e", f"nodenet_plan={PLAN}"]
+    for name in ("review.md", "review.html"):
+        assert shlex.join(options) in (site.folder / "reports" / name).read_text()
     assert [harm["hosts"] for harm in site.fleet.read(PLAN)["verdict"]["harms"]] == [["node1", "node2"]]
     site.set({"node2": {"kube_nat_masquerade_all": True}}, **GATE)
     run = site.write(*options).failed("This run has already written kube_nat_chains on node1")
@@ -70,8 +74,22 @@ def test_two_plays_have_one_review_and_a_later_refusal_names_what_was_written(si
     assert not (site.folder / "reports/failed-attempts.json").exists()
 
 
-def test_a_run_that_stops_between_its_plays_has_no_pin(site):
-    site.fleet.write("site.yml", [play("node1", tasks=[{"ansible.builtin.fail": {}}]), play("node2")])
+def test_a_check_makes_and_renews_the_plan_of_a_later_play(site):
+    site.fleet.write("site.yml", [play("node1", (), tasks=[REVIEW]), play("node1", vars={"nodenet_plan": PLAN})])
+    for pod in (6, 7):
+        site.export(pod=pod)
+        run = run_playbook(site.folder, "site.yml", "--check", environment={"ANSIBLE_SHOW_CUSTOM_STATS": "1"}).ok()
+        assert '"nodenet_review_changed_hosts": 1,' in run.flat
+    site.write().ok()
+    assert site.hosts_with("10.244.1.7") == ["node1"]
+
+
+@pytest.mark.parametrize("plays", [
+    [play(serial=1, tasks=[{"ansible.builtin.fail": {}}])],
+    [play("node1", tasks=[{"ansible.builtin.fail": {}}]), play("node2")],
+    [play("node1"), play("{{ undefined }}", ()), play("node2")]], ids=["batches", "plays", "no failed host"])
+def test_a_run_that_stops_before_a_host_has_no_pin(site, plays):
+    site.fleet.write("site.yml", plays)
     site.export(pod=6)
     assert "nodenet_plan=" not in site.review().failed("the run has stopped before its last role").flat
     assert site.fleet.read(PLAN)["verdict"]["result"] == "unknown"

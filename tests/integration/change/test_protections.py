@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 import subprocess
 from contextlib import ExitStack
@@ -90,6 +89,15 @@ def a_host_that_the_plan_lacks_stops_all(site):
     assert site.is_refused("this node is not in", nodenet_plan=site.plan)
 
 
+def a_pinned_run_says_how_to_leave_out_an_unreachable_host(site):
+    site.export(pod=6)
+    site.review().ok()
+    site.set({"node1": {"ansible_netns_name": "nodenet-test-missing"}})
+    site.write("--limit=node1:node2", nodenet_plan=site.plan).failed("--limit 'node1,node2,!node1'")
+    site.write("--limit=node1,node2,!node1", nodenet_plan=site.plan).ok()
+    assert site.hosts_with("10.244.1.6") == ["node2"]
+
+
 def the_variables_are_evaluated_once(site):
     """The source of a variable changes after its first answers, which a check of the variables may take."""
     (site.folder / "source.sh").write_text(
@@ -162,6 +170,7 @@ PROTECTIONS = {
     a_pinned_run_keeps_the_gate_of_its_plan: ("role", "apply"),
     a_variable_of_the_gate_is_checked: ("role", "apply"),
     an_export_of_one_namespace_fails: ("role", "apply"),
+    a_pinned_run_says_how_to_leave_out_an_unreachable_host: ("apply", "role"),
 }
 
 
@@ -286,21 +295,13 @@ def test_a_task_shows_its_arguments_with_vvv(make_site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("options", "seconds"), [(["--step"], 0), ([], 40)], ids=["step", "time"])
-def test_an_old_look_is_not_the_result_of_a_task(make_site, options, seconds):
+def test_each_task_of_a_run_with_step_reads_the_node(make_site):
     site = make_site("role")
-    # Ansible evaluates the condition before each task. It flushes the rules after the look, and sets that back in time.
-    (site.folder / "age.py").write_text(f"""
-import glob, json, subprocess
-for path in glob.glob("local/*/nodenet-host-records/*.json"):
-    [(host, text)] = json.load(open(path)).items()
-    record = json.loads(text)
-    json.dump({{host: json.dumps({{**record, "expires": record.get("expires", 0) - {seconds}}})}}, open(path, "w"))
-subprocess.run("ip netns exec {site.fleet.nodes["node1"].name} iptables -t nat -F".split(), check=True)
-""")
-    age = "node_look is undefined or kube_nat_result is defined or lookup('pipe', 'python3 age.py') is defined"
-    play = {"hosts": "node1", "gather_facts": False, "roles": [{"role": "metal.nodenet.node", "when": age}]}
-    site.fleet.write("site.yml", [play])
-    subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", *options], cwd=site.folder, text=True,
-                   input="y\n" * 50, env={**os.environ, "ANSIBLE_LOCAL_TEMP": str(site.folder / "local")}, check=True)
+    # Ansible evaluates the condition before each task. It flushes the rules after the look.
+    flush = f"lookup('pipe', 'ip netns exec {site.fleet.nodes['node1'].name} iptables -t nat -F')"
+    role = {"role": "metal.nodenet.node",
+            "when": f"node_look is undefined or kube_nat_result is defined or {flush} is defined"}
+    site.fleet.write("site.yml", [{"hosts": "node1", "gather_facts": False, "roles": [role]}])
+    subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", "--step"], cwd=site.folder, text=True,
+                   input="y\n" * 50, check=True)
     assert site.hosts_with("10.244.1.5") == list(HOSTS)

@@ -173,7 +173,7 @@ def test_a_comparison_that_is_cut_short_cannot_be_accepted(nodes):
 @pytest.mark.slow
 def test_each_of_many_losses_has_its_name(nodes):
     plans = nodes.plans(Edits(emptied=ABOVE_LISTED))
-    names = nodes.fleet(plans).verdict.accept_option.removeprefix("-e nodenet_accept=").split(",")
+    names = nodes.fleet(plans).verdict.accept_option().removeprefix("-e nodenet_accept=").split(",")
     assert len(names) == ABOVE_LISTED
     assert not nodes.fleet(plans, names).verdict.refused
     fleet = nodes.fleet(plans, [*names[:-1], "shop/typo"])

@@ -79,6 +79,8 @@ class Review(NamedTuple):
     #: The subjects of its losses, and the names in the option that it has printed.
     subjects: list
     printed: str
+    #: The names for a run without the pin.
+    exact: str
     #: Whether it has no gate, and leaves refusals to ``nodenet_strict``.
     is_strict: bool
 
@@ -144,7 +146,8 @@ class Windows:
         demand(report, 2, "the review has failed without a report")
         subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
         printed = re.findall(r"accept it with: -e nodenet_accept=([\w./:@+,-]+)", run.flat)
-        review = Review(change, subjects, printed[0] if printed else "", strict)
+        exact = ",".join(report["verdict"].get("accept", ()))
+        review = Review(change, subjects, printed[0] if printed else "", exact, strict)
         # docs/follow.md, "Upgrade the collection": an older follower shares no objects with a plan.
         if any(self._model.nodes[host].is_old for host in change.followed):
             return
@@ -360,7 +363,7 @@ def _gate_options(review, pin, accept):
     options = ["-e", f"nodenet_plan={PLAN}"] if pin is True else []
     if pin and review.is_strict:
         return [*options, *_STRICT]
-    names = {"all": "*", "printed": review and review.printed}
+    names = {"all": "*", "printed": review and (review.printed if pin else review.exact)}
     if names.get(accept):
         options += ["-e", f"nodenet_accept={names[accept]}"]
     elif accept == "names" and review:

@@ -10,7 +10,8 @@ import re
 from pathlib import Path
 
 TOP = Path(__file__).parents[3]
-OF_NAMED_TUPLES = {"_replace", "_asdict", "_fields", "_make", "_field_defaults"}
+#: Python documents these.
+PUBLIC = {"_exit", "_replace", "_asdict", "_fields", "_make", "_field_defaults"}
 
 
 def private_names(path):
@@ -33,4 +34,4 @@ def test_each_private_name_is_listed():
     section = (TOP / "DESIGN-NOTES.md").read_text().partition("## Private names")[2].partition("\n## ")[0]
     used = {name for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
             if "module_utils" not in path.parts for name in private_names(path)}
-    assert used - OF_NAMED_TUPLES - set(re.findall(r"`(_\w+)`", section)) == set()
+    assert used - PUBLIC - set(re.findall(r"`(_\w+)`", section)) == set()

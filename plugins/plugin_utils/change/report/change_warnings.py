@@ -27,7 +27,7 @@ def warnings_of(changes: Sequence[Change], kind: EntryKind = EntryKind.SERVICE) 
     """Yield what a reviewer must check about some changes. ``kind``: that of the edit that causes them."""
     yield from lift_warnings(changes, kind)
     if sources := sorted({source for change in changes for source in change.foreign_sources}):
-        yield f"the node does not have {', '.join(sources)}, so replies go elsewhere"
+        yield f"the node does not have {first_of(sources)}, so replies go elsewhere"
     if others := sorted({other for change in changes for other in change.other_networks}):
         yield _other_networks_warning(others)
     if any(Effect.UNKNOWN in change.effects for change in changes):

@@ -25,6 +25,8 @@ from .line_ends import MAX_TARGETS, join_frontends, join_names
 IS_ADDED, _REMOVED = "added", "removed"
 #: A line names so many addresses of nodes one by one.
 _MAX_ADDRESSES = 4
+#: If more sets of hosts have an effect, each for other targets, they share one line.
+_MAX_HOST_SETS = 7
 #: The end of the text of a change that the rules alone do not decide.
 _condition = re.compile(r"\((depends on .*)\)$")
 _UNUSED = "unused addresses and ports of the blocked range"
@@ -103,6 +105,9 @@ def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Col
         # A node port includes localhost.
         if f"{LOCALHOST}:" not in target or target.replace(f"{LOCALHOST}:", "node port ") not in by_target:
             by_hosts[frozenset(row.host for row in rows)].append(target)
+    if len(by_hosts) > _MAX_HOST_SETS:
+        by_hosts = {frozenset().union(*by_hosts): [target for targets in by_hosts.values() for target in targets]}
+        phrase = phrase._replace(note="; ".join(filter(None, [phrase.note, "each on some of the hosts"])))
     for its_hosts, targets in by_hosts.items():
         text = _text(phrase, sorted(targets), [row for target in targets for row in by_target[target]])
         text += "" if its_hosts == set(hosts) else f" on {compact_hosts(its_hosts)}"

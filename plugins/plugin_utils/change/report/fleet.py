@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ....module_utils.finding import UNKNOWN
 from ....module_utils.kube_proxy.review.outline import Change
@@ -24,10 +24,12 @@ from ...common.report.groups import (
     sort_groups,
     traffic_key,
 )
-from ...common.report.results import OUTLOOK, error_of
+from ...common.report.own_values import join_own_values
+from ...common.report.results import OUTLOOK, PINS, error_of
 from ...common.report.traffic import PLAN
 from ..evidence import HostEvidence
 from ..losses import ShownLosses, loss_keys
+from ..pins import Pins
 from ..proposal.remarks import Remarks
 from ..review import change_keys, stored_review
 from ..verdict import Verdict, judge
@@ -56,6 +58,7 @@ class Fleet:
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
     #: What the summary shows of the losses of each host.
     losses: dict[str, list[str]] = field(default_factory=dict)
+    pins: dict[str, Pins] = field(default_factory=dict)
     verdict: Verdict = field(default_factory=Verdict)
     #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
     reviews: dict[str, dict[str, Any]] = field(default_factory=dict)
@@ -75,8 +78,9 @@ class Fleet:
     @property
     def shown_warnings(self) -> dict[str, list[str]]:
         """The warnings for people."""
-        return {text: shown for text, hosts in self.warnings.items()
-                if (shown := [host for host in hosts if host not in self.idle_warnings.get(text, ())])}
+        return join_own_values({
+            text: shown for text, hosts in self.warnings.items()
+            if (shown := [host for host in hosts if host not in self.idle_warnings.get(text, ())])})
 
     @property
     def changed_hosts(self) -> list[str]:
@@ -89,33 +93,61 @@ class Fleet:
         return [host for group in self.groups if not group.are_nodes for host in group.hosts]
 
 
+class HostChanges(NamedTuple):
+    """What a report gets of one host."""
+
+    host: str
+    modules: Sequence[ModuleResult]
+    outlook: Mapping[str, Any]
+    #: Why its changes are unknown. If it has modules, it may have more changes than these.
+    error: str = ""
+    #: Its losses in a pinned plan.
+    shown: ShownLosses | None = None
+    pins: Pins = {}
+    #: See ``HostEvidence``.
+    turn: int = 0
+
+
 def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
                shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None,
-               has_all_hosts: bool = False, turns: Mapping[str, int] | None = None) -> Fleet:
-    """Read the results ``<results>/<host>/<module>.json`` of all hosts, and judge them. Raises ``ReportError``.
+               has_all_hosts: bool = False) -> Fleet:
+    """Return :func:`judge_fleet` for the files ``<results>/<host>/<module>.json``. Raises ``ReportError``."""
+    def read(host: str) -> HostChanges:
+        modules = [] if errors.get(host) else read_host(results / host)
+        error = errors.get(host) or "; ".join(error_lines(modules))
+        if error or not modules:
+            return HostChanges(host, [], {}, error or "no module recorded a result")
+        outlook, pins = (read_result(results / host / f"{name}.json") or {} for name in (OUTLOOK, PINS))
+        return HostChanges(host, modules, outlook, "", (shown or {}).get(host), pins)
 
-    ``shown``: the losses of each host in a pinned plan. ``remarks``: those of a preview; None for a plan.
-    ``has_all_hosts``: neither ``--limit`` nor batches have left out a host. ``turns``: see ``HostEvidence``.
+    return judge_fleet(map(read, hosts), remarks, has_all_hosts)
+
+
+def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, has_all_hosts: bool = False) -> Fleet:
+    """Judge and summarise the changes of all hosts.
+
+    ``remarks``: those of a preview; None for a plan. ``has_all_hosts``: neither ``--limit`` nor batches have left out
+    a host.
     """
     fleet = Fleet()
     groups: dict[str, Group] = {}
     evidence: dict[str, HostEvidence] = {}
     alone: dict[str, Group] = {}
-    for host in hosts:
-        modules = [] if errors.get(host) else read_host(results / host)
-        error = errors.get(host) or "; ".join(error_lines(modules))
-        if error or not modules:
-            fleet.failed[host] = error or "no module recorded a result"
+    for host, modules, outlook, error, shown, pins, turn in hosts:
+        if error:
+            fleet.failed[host] = error
+        if not modules:
             continue
-        outlook = read_result(results / host / f"{OUTLOOK}.json") or {}
-        evidence[host] = HostEvidence.of(modules, outlook, (shown or {}).get(host))
+        if not error:
+            fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, pins
+        evidence[host] = HostEvidence.of(modules, outlook, shown)._replace(turn=turn)
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
         alone[host] = _of_one_host(host, modules, outlook)
         _add_to_group(fleet, groups, host, modules, outlook)
     fleet.groups = sort_groups(groups.values())
-    _add_verdict(fleet, evidence, turns or {}, remarks)
+    _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks)
     fleet.expectations = checked_expectations(evidence, fleet.verdict, has_all_hosts and not fleet.failed)
     of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
@@ -123,10 +155,8 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
     return fleet
 
 
-def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], turns: Mapping[str, int],
-                 remarks: Remarks | None) -> None:
-    verdict = fleet.verdict = judge({host: known._replace(turn=turns.get(host, 0)) for host, known in evidence.items()},
-                                    list(fleet.failed), remarks)
+def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Remarks | None) -> None:
+    verdict = fleet.verdict = judge(evidence, list(fleet.failed), remarks)
     fleet.losses = {host: keys for host in fleet.losses
                     if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
 
@@ -172,7 +202,7 @@ def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str
 
 
 def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:
-    """Record the warnings of a host, and what ``apply`` compares."""
+    """Record the warnings of a host, and the programs that have the same rules."""
     for module in modules:
         reasons = [f"not compared: {finding.evidence}" for finding in module.findings if finding.severity == UNKNOWN]
         for reason in reasons:
@@ -184,7 +214,6 @@ def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None
     programs = [name for module in modules for names in module.running_programs.values() for name in names]
     if programs and all(module.has_equal_rules for module in modules):
         fleet.equal_rules[host] = " and ".join(dict.fromkeys(programs))
-    fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
 
 
 def _joint_traffic(traffic: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> Mapping[str, Any] | None:

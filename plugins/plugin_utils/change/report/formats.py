@@ -12,9 +12,21 @@ from typing import Any
 from ....module_utils.messages import join_first, printable
 from ....module_utils.netfilter.diff_entry import DiffEntry
 from ...common.report.changes import format_changes, format_options
+from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.groups import Group
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.markdown import as_text, bullets, code_block, document, section, table, warnings_section
+from ...common.report.markdown import (
+    FOLD,
+    UNFOLD,
+    as_text,
+    bullets,
+    code_block,
+    document,
+    section,
+    table,
+    warnings_section,
+)
+from ...common.report.own_values import join_own_values
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
 from ..verdict import Risk
@@ -22,7 +34,7 @@ from .entries import Entry, count_of, counted_as, terminal_lines
 from .expectations import count_expectations
 from .fleet import Fleet
 from .preview import PreviewReport
-from .refusal import advice, verdict_data
+from .refusal import verdict_data, write_command
 
 _HEADER = ("nodes", "module", "changes")
 #: Maximum width of the first two columns.
@@ -31,8 +43,8 @@ _MAX_WIDTH = 40
 _MAX_NAMES = 6
 #: Number of lines that the terminal shows of each list of a preview, and plan.md of what is refused.
 _MAX_LINES = 10
-#: GitHub shows no summary of a job that is larger than 1 MiB.
-_MAX_BYTES = 1_000_000
+#: GitHub shows no summary of a job that is larger than 1 MiB, and takes no comment above 65,536 characters.
+_MAX_BYTES, _MAX_COMMENT = 1_000_000, 60_000
 WINDOW_NOTE = "The plan was made with these settings. Give apply the same inventory, limit and variables."
 _NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a node, or refuses it with nodenet_strict. "
             "Leave it out with nodenet_hosts, or set node_name if it is a node")
@@ -94,7 +106,7 @@ def format_movement(fleet: Fleet) -> str:
 def format_summary(fleet: Fleet, preview: PreviewReport | None = None, equal: Collection[str] = ()) -> str:
     """Return the number of hosts with changes, without changes and with errors. ``equal`` are counted separately."""
     unchanged = sum(len(group.hosts) for group in fleet.groups if not group.changed)
-    total = unchanged + len(fleet.changed_hosts) + len(fleet.failed)
+    total = len(set(fleet.failed).union(*(group.hosts for group in fleet.groups)))
     storing = sum(host in equal for host in fleet.changed_hosts)
     changing = len(fleet.changed_hosts) - storing
     parts = [f"{changing} to change" if changing or not storing else "",
@@ -128,31 +140,45 @@ def format_headline(fleet: Fleet, preview: PreviewReport | None = None) -> str:
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
-                    preview: PreviewReport | None = None) -> str:
-    """Return the content of ``plan.md``.
+                    preview: PreviewReport | None = None, name: str = PLAN_REPORT, pin: str = "") -> str:
+    """Return the content of ``plan.md``, or of the review of a role, which must fit into a comment.
 
-    These are the summary, the items of ``about``, the table, the lines of ``window`` by subject, what changes for
-    traffic, and one diff for each group of hosts.
+    These are the verdict, the command, the summary, and the details: the items of ``about``, the table, the lines of
+    ``window`` by subject, what changes for traffic, and one diff for each group of hosts.
     """
     lines = _heading(fleet, preview)
     for text, hosts in first_warnings(fleet).items():
         lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
-    for entry in fleet.entries:
-        lines += _markdown_entry(entry)
-    # It names each refused subject, so before the entries it could push the losses out of a cut file.
-    if sentences := advice(fleet.verdict):
-        lines += ["", *code_block("text", sentences)]
+    summary = [line for entry in fleet.entries for line in _markdown_entry(entry)]
+    summary += bullets(f"{hosts}: {label}: {text}" for hosts, label, text in _failures(fleet))
+    lines += _with_command(summary, write_command(fleet.verdict, pin))
     for title, texts in preview.sections().items() if preview else ():
         lines += section(title, bullets(texts))
-    lines += ["", "## Details", ""] if fleet.entries or preview else []
-    lines += [*bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
-              *_window(window or {}), *_traffic(fleet), *warnings_section(fleet.shown_warnings)]
+    lines += warnings_section(fleet.shown_warnings)
+    if pin and fleet.verdict.exact_names:
+        about = {**about, "exact names, for a run without the pin": first_of(fleet.verdict.exact_names)}
+    details = _details(fleet, about, window or {})
+    if name == PLAN_REPORT:
+        return document([*lines, *details], _MAX_BYTES,
+                        "plan.json has the whole summary. For the rest, plan fewer hosts or changes.")
+    return document([*lines, "", FOLD, "<summary>Details</summary>", *details, "", UNFOLD], _MAX_COMMENT,
+                    f"{name}.json has the whole summary, {name}.html more details, and --diff all rules.")
+
+
+def _with_command(summary: list[str], sentences: Sequence[str]) -> list[str]:
+    """Put the command before the summary, unless it names so many subjects that a cut file could lack their losses."""
+    command = code_block("text", sentences) if sentences else []
+    return [*command, "", *summary] if 0 < len("".join(command)) < _MAX_COMMENT / 4 else [*summary, "", *command]
+
+
+def _details(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]]) -> list[str]:
+    lines = ["", "## Details", "", *bullets(f"{name}: {value}" for name, value in about.items()), "",
+             *table(_HEADER, _rows(fleet)), *_window(window), *_traffic(fleet)]
     for group in fleet.groups:
         if group.changed:
             lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
-    lines += section("Moved endpoints",
-                     bullets(f"{name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())))
-    return document(lines, _MAX_BYTES, "plan.json has the whole summary. For the rest, plan fewer hosts or changes.")
+    return lines + section("Moved endpoints",
+                           bullets(f"{name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())))
 
 
 def plan_data(fleet: Fleet) -> dict[str, Any]:
@@ -251,7 +277,7 @@ def _failures(fleet: Fleet) -> Iterator[tuple[str, str, str]]:
     hosts_by_error: dict[str, list[str]] = {}
     for host, text in fleet.failed.items():
         hosts_by_error.setdefault(" ".join(text.split()), []).append(host)
-    for text, hosts in hosts_by_error.items():
+    for text, hosts in join_own_values(hosts_by_error).items():
         yield compact_hosts(hosts), "FAILED", text
 
 

@@ -9,6 +9,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
+from ....module_utils.messages import join_first
 from ....module_utils.trace.compare.effects import STOPS, Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
@@ -17,7 +18,7 @@ from .change_warnings import warnings_of
 from .effect_lines import effect_lines
 from .entries import Entry
 
-_MAX_RULES = 3
+_MAX_RULES, _MAX_VALUES = 3, 3
 _stops = re.compile(r"-j (DROP|REJECT)\b|(^| )(drop|reject)\b").search
 _COMMENT = re.compile(r'comment "[^"]*"')
 #: kube-proxy's rules for a Service without endpoints restrict nobody.
@@ -31,16 +32,24 @@ def option_entry(by_value: Mapping[Edit, _ByHost]) -> Entry:
     rows = [row if len(by_value) == 1 else _without_values(row, edit)
             for edit, by_host in by_value.items() for own in by_host.values() for row in own]
     return Entry(first.kind, first.title, hosts, f"{first.detail} {_values(by_value)}".strip(),
-                 effects=effect_lines(rows, hosts), names=[first.detail or first.name], shows_hosts=len(by_value) == 1,
+                 effects=effect_lines(rows, hosts), names=[first.detail or first.name],
+                 shows_hosts=not 1 < len(by_value) <= _MAX_VALUES,
                  warnings=list(warnings_of([row.change for row in rows], first.kind)))
 
 
 def _values(by_value: Mapping[Edit, _ByHost]) -> str:
-    by_old = defaultdict(list)
+    """Return the old and the new values. A value that all hosts have stands once."""
+    hosts_by_old, hosts_by_new = defaultdict(list), defaultdict(list)
     for edit, by_host in by_value.items():
-        new = f"{edit.new} (from {edit.source})" if edit.source else f"{edit.new}"
-        by_old[edit.old].append(f"{new} on {compact_hosts(list(by_host))}" if len(by_value) > 1 else new)
-    return first_of((f"{old} → {first_of(new_values)}" for old, new_values in by_old.items()), "; ")
+        hosts_by_old[f"{edit.old}"].extend(by_host)
+        hosts_by_new[f"{edit.new} (from {edit.source})" if edit.source else f"{edit.new}"].extend(by_host)
+    return f"{_with_hosts(hosts_by_old)} → {_with_hosts(hosts_by_new)}"
+
+
+def _with_hosts(hosts_by_value: Mapping[str, Sequence[str]]) -> str:
+    if len(hosts_by_value) == 1:
+        return next(iter(hosts_by_value))
+    return join_first([f"{value} on {compact_hosts(hosts)}" for value, hosts in hosts_by_value.items()], _MAX_VALUES)
 
 
 def _without_values(row: CausedChange, edit: Edit) -> CausedChange:

@@ -8,8 +8,11 @@ from __future__ import annotations
 import json
 import os
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
+
+from ansible import context
+from ansible.inventory.manager import split_host_pattern
 
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
@@ -64,12 +67,17 @@ def refusal(verdict: Verdict, texts: str) -> str:
     return f"{'losses' if has_losses else 'effects'} are refused: {texts}"
 
 
-def not_as_planned(problems: Mapping[str, str]) -> str:
+def not_as_planned(problems: Mapping[str, str], unreachable: Collection[str]) -> str:
     """Return the message of a pinned run in which some hosts differ from the plan. ``problems``: by host."""
     hosts_by_problem: dict[str, list[str]] = {}
     for host, problem in problems.items():
         hosts_by_problem.setdefault(problem, []).append(host)
     causes = first_of((f"{compact_hosts(hosts)}: {problem}" for problem, hosts in hosts_by_problem.items()), ". ")
+    if all(host in unreachable for host in problems):
+        patterns = split_host_pattern(context.CLIARGS.get("subset") or "all")
+        limit = ",".join([*patterns, *(f"!{host}" for host in problems)])
+        return (f"{compact_hosts(problems)}: not as planned. {written_so_far()}. {causes}. To write the plan on the "
+                f"other hosts, repeat the command with: --limit {shlex.quote(limit)}")
     return f"{compact_hosts(problems)}: not as planned. {written_so_far()}, so {PLAN_AGAIN}. {causes}"
 
 
@@ -94,9 +102,16 @@ def advice(verdict: Verdict, pin: str = "") -> list[str]:
     sentences = []
     if unshown := first_of(harm.subject for harm in verdict.refused if not harm.is_shown):
         sentences.append(f"The plan did not show these losses of {unshown}, so only a new plan can accept them")
-    if option := verdict.accept_option:
+    if option := verdict.accept_option(bool(pin)):
         sentences.append(f"If this is intended, accept it with: {option} {pin}".rstrip())
     return sentences
+
+
+def write_command(verdict: Verdict, pin: str) -> list[str]:
+    """Return the sentences with the arguments that write a plan."""
+    if pin and not verdict.refused:
+        return [f"To write exactly this, run the play or apply with: {pin}"]
+    return advice(verdict, pin)
 
 
 def pin_option(plan_path: str) -> str:

@@ -19,7 +19,6 @@ from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
 from ..objects import fixed_part
 from ..pins import stored_pins
-from ..window_settings import HAS_SETTINGS
 from .fleet import Fleet, read_fleet
 from .formats import (
     change_data,
@@ -100,7 +99,7 @@ def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
                 given_window: Mapping[str, Any] | None = None, preview: PreviewReport | None = None) -> dict[str, str]:
     """Write the page, the Markdown and the JSON of a plan, and return their paths as return values of the module."""
     about = _about_plan(fleet, snapshot, preview)
-    more: dict[str, Any] = {"pins": stored_pins(list(fleet.hashes)) if snapshot.get(HAS_SETTINGS) else {}}
+    more: dict[str, Any] = {"pins": stored_pins(fleet.pins)}
     window = {str(subject): list(map(str, lines if isinstance(lines, list) else [lines]))
               for subject, lines in (given_window or {}).items()}
     if fleet.reviews:
@@ -113,12 +112,13 @@ def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
         more = {"hosts": {}, "losses": {}, "pins": {}, "preview": preview.data()}
     json_path, markdown_path = str(folder / f"{name}.json"), str(folder / f"{name}.md")
     PLAN.check_replaceable(json_path)
-    page = plan_page(fleet, about, window, preview, name)
+    pin = "" if preview else _pin(fleet, {"plan_json": json_path})
+    page = plan_page(fleet, about, window, preview, name, pin)
     paths = write_page(page, folder, f"{name}.html")
     write_plan(json_path, {"created": about["created"],
                            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
                            "versions": tool_versions(), **plan_data(fleet), **more})
-    write_private(markdown_path, format_markdown(fleet, about, window, preview).encode())
+    write_private(markdown_path, format_markdown(fleet, about, window, preview, name, pin).encode())
     return {"plan_json": json_path, "plan_md": markdown_path, **paths}
 
 

@@ -17,6 +17,8 @@ _markup = re.compile(r"""
   | [{\[][+-]                                                # GitLab's inline diffs
   | ^(?:[>\[~] | (?:[-+=]+|\d+[.)])(?=\ |$))                 # what begins a block
 """, re.VERBOSE | re.IGNORECASE).finditer
+#: The lines around a part that a reader must open.
+FOLD, UNFOLD = "<details>", "</details>"
 #: The notice about a cut names this many sections with titles of this length. Both copies of it fit into these bytes.
 _MAX_TITLES, _MAX_TITLE, _NOTICE_BYTES = 8, 100, 8000
 
@@ -78,7 +80,10 @@ def document(lines: Sequence[str], max_bytes: int, advice: str) -> str:
     titles = [line[3:] for line in rest if line.startswith("## ") and len(line) <= _MAX_TITLE]
     sections = f", with the sections {join_first(titles, _MAX_TITLES)}" if titles else ""
     notice = f"> **Cut:** this file lacks its last {len(rest)} lines{sections}. {advice}"
-    return "\n".join([*kept[:2], notice, "", *kept[2:], fence, "", notice, ""])
+    kept.append(fence)
+    if FOLD in kept:
+        kept += ["", UNFOLD]
+    return "\n".join([*kept[:2], notice, "", *kept[2:], "", notice, ""])
 
 
 def _fence_after(line: str, fence: str) -> str:

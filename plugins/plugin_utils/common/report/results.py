@@ -35,6 +35,8 @@ from ..files import write_private
 UNREACHABLE = "unreachable"
 #: The command that returns what a plan needs of a node besides its modules' results, and the name of that result.
 OUTLOOK = "outlook"
+#: The name of the result that has what a plan pins for a host.
+PINS = "pins"
 #: The key of a recorded result that has the effects which the report refuses on that host.
 REFUSED_EFFECTS = "refused_effects"
 #: The key that has the subjects which it accepts there.
@@ -74,14 +76,18 @@ class Recorder:
             with suppress(FileNotFoundError):
                 os.unlink(os.path.join(self._folder, name + ".json"))
 
-    def write(self, result: dict[str, Any]) -> None:
-        """Write the result without the task's arguments and Ansible's internal values."""
-        content = {key: value for key, value in result.items()
-                   if key != "invocation" and not key.startswith("_ansible_")}
-        if "warnings" in content:
-            content["warnings"] = [_warning_text(warning) for warning in content["warnings"]]
+    def write(self, result: Mapping[str, Any]) -> None:
+        """Write the result."""
         os.makedirs(self._folder, mode=0o700, exist_ok=True)
-        write_private(self._path, json.dumps(content, default=str).encode())
+        write_private(self._path, json.dumps(recordable(result), default=str).encode())
+
+
+def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a result without the task's arguments and Ansible's internal values."""
+    content = {key: value for key, value in result.items() if key != "invocation" and not key.startswith("_ansible_")}
+    if "warnings" in content:
+        content["warnings"] = [_warning_text(warning) for warning in content["warnings"]]
+    return content
 
 
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:

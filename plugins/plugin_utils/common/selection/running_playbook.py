@@ -45,12 +45,30 @@ def running_playbook() -> RunningPlaybook | None:
         return None
 
 
-def run_statistics() -> Any:
-    """Return Ansible's counts for the recap, which it keeps up to date; None in the same cases."""
-    try:
-        return _executor_variables()["self"]._tqm._stats
-    except (StopIteration, KeyError, AttributeError):
-        return None
+class RunState:
+    """What Ansible knows about the command on whose stack this is created, also after that has ended."""
+
+    def __init__(self) -> None:
+        self._main = next((frame for frame, _line in traceback.walk_stack(None)
+                           if frame.f_code.co_name == "cli_executor"), None)
+        try:
+            self._counts = _executor_variables()["self"]._tqm._stats
+        except (StopIteration, KeyError, AttributeError):
+            self._counts = None
+
+    def has_succeeded(self) -> bool:
+        """Return whether the command is known to have ended without a failure or an interruption."""
+        return self._main is not None and self._main.f_locals.get("exit_code") == 0
+
+    def unreachable_hosts(self) -> set[str]:
+        """Return the hosts that are known to be unreachable."""
+        return {host for host, count in self._counts.dark.items() if count} if self._counts else set()
+
+    def failed_hosts(self) -> set[str] | None:
+        """Return the hosts that have left the run, also the unreachable ones; None if they are unknown."""
+        if self._counts is None:
+            return None
+        return {host for host, count in self._counts.failures.items() if count} | self.unreachable_hosts()
 
 
 def _executor_variables() -> Mapping[str, Any]:
