@@ -2061,8 +2061,72 @@ releases:
     release_date: '2027-01-01'
   0.9.0:
     changes:
+      breaking_changes:
+        - Roles - If you have followed the recipe "Add a pool", replace the two networks
+          in ``kube_nat_detect_local`` by one that covers both.
+        - Roles - Modules with inline data, such as ``calico_nat_masq_pools`` or ``kube_nat_services``,
+          now take version, dataplane, node name and configuration from the export.
+          That can change rules, so review the first run. It names the source of each
+          new value, such as ``(from FelixConfiguration default)``. To keep an old
+          value, set its variable.
+        - Roles - The roles and ``apply`` refuse a Service or floating IP that takes
+          over the port on which Ansible reaches a node, until ``nodenet_accept``
+          names it.
+        - Roles - With ``kube_nat_services`` and no ``kube_nat_endpoint_slices``,
+          Services get the endpoints of the export. Set ``kube_nat_endpoint_slices``
+          to ``[]`` for none.
+      bugfixes:
+        - Change windows - A review warns if its objects are older than those of a
+          node's last run, and a pinned run is refused unless its plan has shown that.
+        - Change windows - To remove the node ports of an address that has left the
+          node is no longer a loss.
+        - Change windows - To take over an address and port on which a process of
+          the node listens is a loss.
+        - Follow - a restore of etcd is also noticed if the API servers are restarted
+          one after the other.
+        - Follow - after the rollback of a handover from kube-proxy, ``nodenet-follow``
+          goes on with the old options, and a rollback that leaves it without options
+          warns.
+        - Follow - an upgrade or a restart during an outage of the API no longer fails
+          the health checks.
+        - Input - A file for kubeadm gives its ``podSubnet`` as the cluster CIDR.
+        - Modules - A comment in a rule that is not UTF-8 no longer stops a run.
+        - Modules - A warning names the networks in ``detect_local`` that have no
+          effect, because only the first of a family counts.
+        - Modules - The warning about saved nftables rules says that the host may
+          start without its firewall.
+        - Roles - A check that is cut short names the hosts that it has not reached,
+          and is never "no loss".
+        - Roles - A later play no longer drops the broken expectation or the gate
+          of an earlier one, or doubles the numbers for AWX.
+        - Roles - Healing gives node ports to a virtual IP that arrives, and restores
+          emptied chains and maps of Services.
+        - Roles - With inline data and an export of an older Calico, two modules no
+          longer rewrite each other's jump in each run.
+        - Roles - ``--check`` makes the review again if a later play has it in ``nodenet_plan``.
+        - Roles - ``prerequisites`` warns about a sysctl file that switches forwarding
+          off through ``conf.default``.
+      minor_changes:
+        - Change windows - A warning that differs only in each host's own value stands
+          once in the summary.
+        - Change windows - Beside a pin, the accepted names are printed without codes.
+        - Change windows - If an unreachable node stops a pinned run, the message
+          has the ``--limit`` for the others.
+        - Modules - A task can have ``cluster`` together with inline data, which replaces
+          only its own objects.
+        - Modules - The review warns if the rules of Services bypass your own DROP
+          or REJECT for certain clients, now or after a restore.
+        - Roles - A review reads each node once, however long the others take.
+        - Roles - ``review.md`` fits into a comment on GitHub. It and the page have
+          the command with the pin.
       release_summary: The role keeps an ordinary host working, and a review is built
         for a fleet.
     fragments:
       - 0.9.0.yml
+      - fleet-review.yml
+      - follower-after-runs.yml
+      - healing-follows-host.yml
+      - inline-data.yml
+      - lockout.yml
+      - older-objects.yml
     release_date: '2027-01-02'
