@@ -39,7 +39,8 @@ def option_entry(by_value: Mapping[Edit, _ByHost]) -> Entry:
 
 def _values(by_value: Mapping[Edit, _ByHost]) -> str:
     """Return the old and the new values. A value that all hosts have stands once."""
-    hosts_by_old, hosts_by_new = defaultdict(list), defaultdict(list)
+    hosts_by_old: dict[str, list[str]] = defaultdict(list)
+    hosts_by_new: dict[str, list[str]] = defaultdict(list)
     for edit, by_host in by_value.items():
         hosts_by_old[f"{edit.old}"].extend(by_host)
         hosts_by_new[f"{edit.new} (from {edit.source})" if edit.source else f"{edit.new}"].extend(by_host)
