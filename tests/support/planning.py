@@ -8,6 +8,7 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import ExpectationRequest
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
     floating_ip,
@@ -36,7 +37,10 @@ class ForkedModules(NodeModules):
 
     def command(self, name, arguments):
         self.commands.append(name)
-        return self._node.run_module(plan_commands, arguments, True)
+        result = self._node.run_module(plan_commands, arguments, True)
+        # Users get "unknown cause" for a bug in the search.
+        assert "traceback" not in result.get(CAUSES, {}), result[CAUSES]["traceback"]
+        return result
 
     def results(self, check):
         results = {name: self._node.run_module(MODULES[name], options, check) for name, options in self.sent.items()}

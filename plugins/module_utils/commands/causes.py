@@ -3,14 +3,15 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds the edit that causes each effect of a run. It plans the run again, patch by patch.
 
-Only the summary reads the result, so no verdict depends on it. ``change/report/causes.py`` describes its keys.
+Only the summary reads the result, so no verdict depends on it.
 """
 
 from __future__ import annotations
 
 import time
+import traceback
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ..agent.last_input import items_in
@@ -21,10 +22,11 @@ from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
+from ..reconcile.outlook_fields import CausedPart, FoundCauses, PatchCause
 from ..reconcile.result import ModuleEdits
 from ..reconcile.whole_run import WholeRun
 from ..trace.compare.effects import STOPS
-from ..trace.compare.rows import Row, RowContent, describe_row, listed_rows
+from ..trace.compare.rows import Row, RowContent, describe_row
 from ..trace.compare.series import OwnedPart, Series
 from ..trace.compare.traffic import row_key
 from ..trace.evaluate.rule_set import RuleSet
@@ -36,7 +38,8 @@ from .patches import DRIFT, OBJECTS, OPTION, STATE, UNRECORDED, ModuleHistory, P
 #: After so many seconds, no effect gets a cause.
 _TIME_LIMIT = 30
 _MOST_STRAY_RULES = 100
-_Rows = Callable[[], Sequence[tuple[Row, RowContent]]]
+#: A listed row with the result of ``describe_row``.
+DescribedRow = tuple[Row, RowContent, dict[str, Any]]
 
 
 class _PlannedPatch(NamedTuple):
@@ -49,14 +52,17 @@ class _PlannedPatch(NamedTuple):
     entries: Sequence[str]
 
 
-def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits, rows: _Rows) -> dict[str, Any]:
-    """Return the causes. ``whole``: the planned run. ``rows``: returns what it changes for connections."""
+def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
+                rows: Iterable[DescribedRow]) -> FoundCauses:
+    """Return the causes. ``whole``: the planned run. ``rows``: its changes, which are read only if needed."""
     search = _Search(whole)
     try:
         search.run([ModuleHistory(run, edits[run[0].name]) for run in runs], rows)
     except Exception as error:
         # No fault of the search may take the verdict with it, which needs the rest of this execution.
         search.result["unfinished"] = one_line(error) or repr(error)
+        if not isinstance(error, (NetfilterError, OSError)):
+            search.result["traceback"] = traceback.format_exc()
     return search.result
 
 
@@ -65,11 +71,11 @@ class _Search:
 
     def __init__(self, whole: WholeRun) -> None:
         self._whole, self._end = whole, time.monotonic() + _TIME_LIMIT
-        self.result: dict[str, Any] = {}
+        self.result: FoundCauses = {}
         #: The old and new addresses of the edited Services, each with its Service.
         self._addresses: list[tuple[str, str]] = []
 
-    def run(self, histories: Sequence[ModuleHistory], rows: _Rows) -> None:
+    def run(self, histories: Sequence[ModuleHistory], rows: Iterable[DescribedRow]) -> None:
         """Find the edits, and then the edit of each row."""
         for history in histories:
             if history.task.state == "present":
@@ -86,9 +92,9 @@ class _Search:
                                          if patch.kind in (OBJECTS, UNRECORDED) for entry in step.entries]
         only_patch = planned[0].patches[0] if sum(len(step.patches) for step in planned) == 1 else None
         if only_patch and only_patch.kind in (DRIFT, STATE, OPTION):
-            self.result["of_all_rows"] = [only_patch.kind, only_patch.run[0].name, only_patch.option]
+            self.result["of_all_rows"] = PatchCause(only_patch.kind, only_patch.run[0].name, only_patch.option)
         else:
-            self.result["rows"] = self._by_row(listed_rows(rows()), first, planned)
+            self.result["rows"] = self._by_row(rows, first, planned)
 
     def _check_time(self) -> None:
         if time.monotonic() > self._end:
@@ -106,7 +112,7 @@ class _Search:
         new = items_in(objects)
         self.result["service_count"] = _count_services(new)
         if history.old_objects is not None:
-            self._compare_services(new if history.old_objects is objects else items_in(history.old_objects), new)
+            self._compare_services(items_in(history.old_objects) if history.has_edited_objects else new, new)
         elif has_no_rules([change.before for change in self._whole.changes]):
             self.result["first_services"] = _count_services(new)
 
@@ -135,19 +141,18 @@ class _Search:
             if plans:
                 yield _PlannedPatch(together, after, _changed_entries(before, after))
 
-    def _by_row(self, rows: Sequence[tuple[Row, RowContent]], first: Sequence[RuleSet],
-                planned: Sequence[_PlannedPatch]) -> dict[str, list[Any]]:
+    def _by_row(self, rows: Iterable[DescribedRow], first: Sequence[RuleSet],
+                planned: Sequence[_PlannedPatch]) -> dict[str, list[CausedPart]]:
         series = {states[0].family: Series(states) for states in zip(first, *(step.rules for step in planned))}
         by_row = {}
-        for row, content in rows:
+        for row, content, change in rows:
             self._check_time()
-            change = describe_row(row, content, has_chains=False)
             by_row[row_key(change)] = [self._owned(row, part, planned, change, part.content is content)
                                        for part in series[row.family].parts(row, content)]
         return by_row
 
     def _owned(self, row: Row, part: OwnedPart, planned: Sequence[_PlannedPatch], change: dict[str, Any],
-               is_whole: bool) -> dict[str, Any]:
+               is_whole: bool) -> CausedPart:
         if not is_whole:
             place = part.content.comparison.destinations.place_of_all(part.content.changes, row.service)
             change = describe_row(row._replace(place=place), part.content, has_chains=False)
@@ -156,7 +161,7 @@ class _Search:
             step = planned[part.step]
             for patch in step.patches:
                 names = self._objects(patch, step, row, part.content, change) or [patch.option]
-                causes += [[patch.kind, patch.run[0].name, name] for name in names]
+                causes += [PatchCause(patch.kind, patch.run[0].name, name) for name in names]
         return {"causes": causes, "effects": [effect.value for effect in part.effects],
                 "part": None if is_whole else change}
 

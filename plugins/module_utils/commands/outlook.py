@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
@@ -27,7 +27,8 @@ from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.definition import ModuleDefinition
-from ..reconcile.result import CAUSES, ModuleEdits
+from ..reconcile.outlook_fields import OutlookFields
+from ..reconcile.result import ModuleEdits
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import ALL_DESTINATIONS, with_surroundings
@@ -69,27 +70,32 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     changes = [with_surroundings(change, whole.node) for change in (whole.changes if is_joint else own)]
     result = outlook_of(whole, whole.node, None)
     if changes:
-        result.update(_compare(whole, changes, runs, compares_all, edits))
+        _add_effects(result, whole, changes, runs, compares_all, edits)
     if request:
-        result[EXPECTED] = list(map(list, NodeCheck(whole, request, _objects(whole, *source[0])).results()))
-    return result
+        return {**result, EXPECTED: list(map(list, NodeCheck(whole, request, _objects(whole, *source[0])).results()))}
+    return dict(result)
 
 
-def _compare(whole: WholeRun, changes: Sequence[RulesChange], runs: Sequence[ModuleRun], compares_all: bool,
-             edits: ModuleEdits | None) -> dict[str, Any]:
-    """Return the joint effect and its causes, as far as they are asked for. Both need the same comparison."""
+def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[RulesChange], runs: Sequence[ModuleRun],
+                 compares_all: bool, edits: ModuleEdits | None) -> None:
+    """Add the joint effect and its causes, as far as they are asked for. Both need the same comparison."""
     # The daily run has no changes, and loads none of this code.
-    from ..trace.compare.rows import compared_rows, describe_rows
-    from .causes import find_causes
+    from ..trace.compare.rows import compared_rows, describe_row, describe_rows, listed_rows
+    from .causes import DescribedRow, find_causes
 
     limit = ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS
     compared = lru_cache(partial(compared_rows, changes, whole.service_of, limit))
-    result: dict[str, Any] = {}
     if compares_all or len(runs) > 1:
         result["traffic"] = describe_rows(*compared())
+
+    def described_rows() -> Iterator[DescribedRow]:
+        traffic = result["traffic"]
+        described = [*traffic["changes"], *traffic.get("unlisted", ())] if traffic else []
+        for position, (row, content) in enumerate(listed_rows(compared()[0])):
+            yield row, content, described[position] if described else describe_row(row, content, has_chains=False)
+
     if edits:
-        result[CAUSES] = find_causes(whole, runs, edits, lambda: compared()[0])
-    return result
+        result["nodenet_causes"] = find_causes(whole, runs, edits, described_rows())
 
 
 def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> Sequence[Any]:
@@ -108,7 +114,7 @@ def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], param
     return items_in(given) if given else ()
 
 
-def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> dict[str, Any]:
+def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> OutlookFields:
     """Return the result for the plans of all modules on a node. ``traffic``: their joint effect, if it is needed."""
     before = entries_in(change.before for change in whole.changes)
     after = entries_in(change.after for change in whole.changes)

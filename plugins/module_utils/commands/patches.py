@@ -47,7 +47,9 @@ class ModuleHistory:
         self.old_objects = last_objects(task, recorded_params(module),
                                         last_configuration(StateDir(task.state_dir), module))
         # No run edits the objects of the follower.
-        if edits["is_followed"] or self.old_objects == objects_of(task):
+        is_unedited = edits["is_followed"] or self.old_objects == objects_of(task)
+        self.has_edited_objects = self.old_objects is not None and not is_unedited
+        if is_unedited:
             self.old_objects = self.new_objects
 
     def patches(self) -> Iterator[Patch]:
@@ -56,15 +58,14 @@ class ModuleHistory:
         if self.task.state == "absent" and self.task.exclusive:
             yield Patch(STATE, (self.definition, final))
             return
-        has_edited_objects = self.old_objects is not None and self.old_objects is not self.new_objects
         params = {**final, **self._old_options}
-        if self.old_objects and has_edited_objects:
+        if self.old_objects and self.has_edited_objects:
             params.update(_params_for(self.old_objects))
         yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, params))
         for option in self._old_options:
             params = {**params, option: self._configured.get(option, final[option])}
             yield Patch(OPTION, (self.definition, params), option)
-        if has_edited_objects:
+        if self.has_edited_objects:
             yield Patch(OBJECTS, (self.definition, final))
 
 

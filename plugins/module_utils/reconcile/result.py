@@ -17,6 +17,7 @@ from ..netfilter.kernel.conntrack import FlowSelector
 from ..trace.compare.traffic import TrafficEffects, row_key
 from .dataplane import DataplanePlan, PlanSummary
 from .differences import Differences
+from .outlook_fields import FoundCauses, PatchCause
 
 #: The key of a node's summary in the result of a module. Only reports read it.
 SUMMARY = "summary"
@@ -142,11 +143,15 @@ def edits_in(results: Mapping[str, Mapping[str, Any]]) -> ModuleEdits:
 def traffic_of_module(outlook: Mapping[str, Any], module: str) -> TrafficEffects:
     """Return the joint effect of all modules without the changes that are known to come only from other ones."""
     traffic: TrafficEffects = copy(outlook["traffic"])
-    effects, owners = Counter(traffic["effects"]), outlook[CAUSES].get("rows", {})
+    causes: FoundCauses = outlook[CAUSES]
+    effects, owners = Counter(traffic["effects"]), causes.get("rows", {})
     for changes_key in ("changes", "unlisted"):
         own = []
         for change in outlook["traffic"].get(changes_key, ()):
-            modules = {cause[1] for part in owners.get(row_key(change), ()) for cause in part["causes"]}
+            modules = {PatchCause(*cause).module for part in owners.get(row_key(change), ())
+                       for cause in part["causes"]}
+            if "first_services" in causes and change["service"] and not change["loss"]:
+                modules = {"kube_nat_chains"}
             if module in modules or not modules:
                 own.append(change)
             else:

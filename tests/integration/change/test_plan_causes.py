@@ -203,6 +203,13 @@ def test_a_search_that_runs_out_of_time_blames_no_edit(host, tmp_path, monkeypat
     assert shown[-1] == "~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1"
 
 
+@pytest.mark.slow
+def test_a_bug_in_the_search_fails_a_test(host, tmp_path, monkeypatch):
+    monkeypatch.setattr(causes, "in_order", None)
+    with pytest.raises(AssertionError, match="TypeError"):
+        summary_of(host, tmp_path, proxy("10.244.1.5"), proxy("10.244.1.6"))
+
+
 def sticky(address, timeouts):
     return proxy(services=[service(f"web{number}", clusterIP=f"10.96.0.{number}", sessionAffinity="ClientIP",
                                    sessionAffinityConfig={"clientIP": {"timeoutSeconds": seconds}})

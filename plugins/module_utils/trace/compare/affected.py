@@ -123,7 +123,7 @@ class AffectedDestinations:
             if base.name == chain:
                 found[Destination()] = base.hook not in ("PREROUTING", "OUTPUT") or (
                     base.place[0] > NAT_PRIORITIES[base.hook])
-        for parent, rule in self._referring(table).get(chain, ()):
+        for parent, rule in dict.fromkeys(self._referring(table).get(chain, ())):
             for destination, translated in self._enter(table, parent).items():
                 found.update(dict.fromkeys(self._restrict(table, destination, rule), translated))
             if len(found) > self._limit:
@@ -150,7 +150,12 @@ class AffectedDestinations:
 
     def _restrict(self, table: str, destination: Destination, rule: str) -> Iterator[Destination]:
         """Yield the part of the destination that a rule matches in one of the rule sets."""
-        for model in self._models(table):
+        models, address = self._models(table), only(destination.addresses)
+        if None not in map(only, destination[:3]) and models[0].destination(rule) in (None, address):
+            # No rule can narrow one port of one address, so this one need not be parsed.
+            yield destination
+            return
+        for model in {model.compiled(rule): model for model in models}.values():
             for found in dict.fromkeys(one.entered for one in matching(model, rule, destination)):
                 narrower = Destination(found.destination, found.protocol, found.destination_port, destination.rule)
                 names_it = only(narrower.addresses) is not None or narrower.port != ANY

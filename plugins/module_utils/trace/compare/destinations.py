@@ -43,6 +43,7 @@ class Destinations:
         self._rules = rules
         self._names = [name for name in rules.addresses.names if not self._is_pool_of_balancers(name)]
         self._ranges = [name for name in self._names if name.is_service_range]
+        self._for_services = union([rules.addresses.virtual, *(name.addresses for name in self._ranges)])
         #: The names of all but ranges of service addresses.
         self.other_names = [name for name in self._names if not name.is_service_range]
         #: The addresses of pods and nodes, as far as they are known.
@@ -82,8 +83,7 @@ class Destinations:
 
     def are_service_addresses(self, addresses: Ranges) -> bool:
         """Return whether all addresses are known to be those of Services, or in a range for them."""
-        known = union([self._rules.addresses.virtual, *(name.addresses for name in self._ranges)])
-        return not subtract(addresses, known)
+        return not subtract(addresses, self._for_services)
 
     def merged(self, changes: Iterable[tuple[TrafficChange, str]]) -> Iterator[tuple[TrafficChange, str]]:
         """Merge equal changes for destinations that no rule names, and for those with a title.

@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import chain
 from typing import NamedTuple
 
@@ -20,6 +21,7 @@ from ..model.ranges import ANY, Ranges, complement, intersect, intervals, single
 from ..model.values import network_ranges
 from .affected import AffectedDestinations, Destination
 from .classes import PacketClass, Shares, changed_classes
+from .shapes import FEWEST_DESTINATIONS, Shapes
 
 #: The budget grows with each address that compared packets arrive at, because work in proportion to the number of
 #: endpoints is expected.
@@ -45,6 +47,8 @@ class TrafficChange(NamedTuple):
     who: PacketClass
     before: Shares
     after: Shares
+    #: In a series of rule sets: the step that makes this change.
+    step: int = 0
 
     def restrict(self, position: int, values: Ranges) -> TrafficChange:
         """Return the same change for connections with other values of one field."""
@@ -64,6 +68,51 @@ class TrafficDifference(NamedTuple):
         return not self.unfinished
 
 
+class SimilarDestinations:
+    """Compares one destination of each shape, and gives the others its changes with their own addresses."""
+
+    def __init__(self, states: Sequence[RuleSet], budget: Budget) -> None:
+        self._shapes, self._budget, self._count = Shapes(states), budget, 0
+        #: The borders of the destination that was compared, its changes, and what it has added to the budget.
+        self._known: dict[Hashable, tuple[Sequence[int], list[TrafficChange], int]] = {}
+
+    def changes(self, packets: Packets, rule: str, compare: Callable[[], list[TrafficChange]],
+                from_node: bool | None = None) -> list[TrafficChange]:
+        """Return the result of ``compare``, which traces these packets. ``from_node``: None for both senders."""
+        self._count += 1
+        shape = self._shapes.of(packets) if self._count > FEWEST_DESTINATIONS else None
+        if shape is None:
+            return compare()
+        if known := self._known.get((shape.key, from_node)):
+            borders, changes, steps = known
+            self._budget.steps += steps
+            new_borders = dict(zip(borders, shape.borders))
+            return [_moved(change, new_borders, rule) for change in changes]
+        steps = self._budget.steps
+        changes = compare()
+        if all(self._shapes.is_neutral(text, shape) for change in changes for text in _texts_in(change)):
+            self._known[shape.key, from_node] = shape.borders, changes, self._budget.steps - steps
+        return changes
+
+
+def _texts_in(change: TrafficChange) -> Iterator[str]:
+    yield from (assumption.text for assumption, _answer in change.who.assumptions)
+    for outcome in (*change.before, *change.after):
+        yield from (outcome.new_source, outcome.new_source_of_itself)
+
+
+def _moved(change: TrafficChange, new_borders: Mapping[int, int], rule: str) -> TrafficChange:
+    """Return the same change with other addresses."""
+    def moved(addresses: Ranges) -> Ranges:
+        return tuple(new_borders.get(border, border) for border in addresses)
+
+    packets = change.who.packets
+    packets = packets._replace(source=moved(packets.source), destination=moved(packets.destination))
+    before, after = ({outcome._replace(address=moved(outcome.address)): share for outcome, share in shares.items()}
+                     for shares in (change.before, change.after))
+    return change._replace(rule=rule, who=change.who._replace(packets=packets), before=before, after=after)
+
+
 def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATIONS,
                     changed_sets: Collection[str] = (), summaries: Summaries | None = None,
                     destinations: Iterable[Destination] | None = None) -> TrafficDifference:
@@ -78,10 +127,12 @@ def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATI
         destinations = affected.find()
     changes: list[TrafficChange] = []
     unfinished = "" if affected.complete else f"more than {limit} destinations are affected"
+    similar = SimilarDestinations([before, after], summaries.budget)
     for destination in destinations:
+        compare = partial(compare_destination, before, after, destination, summaries)
         try:
             # A client of a link-local address has such an address itself, so no node forwards its packets to a pod.
-            changes += [change for change in compare_destination(before, after, destination, summaries)
+            changes += [change for change in similar.changes(destination.packets, destination.rule, compare)
                         if subtract(change.who.packets.destination, intersect(before.local, LINK_LOCAL))]
         except BudgetError as error:
             return TrafficDifference(changes, str(error))

@@ -147,8 +147,10 @@ def foreign_address(rules: RuleSet, source: str) -> Ranges:
 
 def as_masquerading(rules: RuleSet, source: str) -> str:
     """Return a new source. Translating to the only address of a node is the same as masquerading."""
+    if source in ("", NODE_ADDRESS):
+        return source
     addresses = own_addresses(rules)
-    return NODE_ADDRESS if source and only(addresses) is not None and _addresses_of(source) == addresses else source
+    return NODE_ADDRESS if only(addresses) is not None and _addresses_of(source) == addresses else source
 
 
 def _addresses_of(source: str) -> Ranges:

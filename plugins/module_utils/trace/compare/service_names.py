@@ -6,13 +6,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
 
+from ...netfilter.errors import NetfilterError
 from ..evaluate.path import End
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import DESTINATION, Packets
-from ..model.ranges import Ranges, only, single, subtract, union
+from ..model.ranges import Ranges, complement, contains, only, single, subtract, union
+from .affected import Destination, matching
 from .destinations import Destinations, is_translated
 from .difference import TrafficChange, by_port, has_few_ports
+from .own_rules import DividedTable
 from .traffic import RulesChange
 
 
@@ -57,7 +61,7 @@ class ServiceNames:
     def _named(self, change: TrafficChange) -> tuple[TrafficChange, str]:
         service = self._service_of(change.rule)
         if not service and self._has_services and (is_translated(change) or has_few_ports(change)):
-            service = self._service_on_path(change)
+            service = self._only_translator(change) or self._service_on_path(change)
         if service and not self._goes_to_frontend(change):
             # The rule of a node port has selected these connections by their port, but they pass the node.
             return change._replace(rule=""), ""
@@ -69,6 +73,33 @@ class ServiceNames:
             return True
         # Other rules translate connections, too, such as those of floating IPs.
         return is_translated(change) and any(any(self._services_of_paths(rules, change)) for rules in self._sides)
+
+    @cached_property
+    def _new_tables(self) -> list[DividedTable]:
+        after = self._sides[0]
+        return [DividedTable(model, complement(after.received)) for model in after.models.values()]
+
+    def _only_translator(self, change: TrafficChange) -> str:
+        """Return the service of translated connections if no other rules can translate them. This saves a trace."""
+        packets, after = change.who.packets, self._sides[0]
+        address = only(packets.destination)
+        if address is None or contains(after.received, address) or not all(new.address for new in change.after):
+            return ""
+        try:
+            if after.balancer or any(table.has_shared_translation for table in self._new_tables):
+                return ""
+            names = set(self._translators(address, packets))
+        except NetfilterError:
+            return ""
+        return names.pop() if len(names) == 1 else ""
+
+    def _translators(self, address: int, packets: Packets) -> list[str]:
+        """Return the service of each rule for an address that can lead to a translation of the packets."""
+        rules = [(table.model, rule) for table in self._new_tables for rule in table.rules_for(address)
+                 if any(table.model.targets(rule)) or list(table.model.new_destinations(rule))]
+        destination = Destination(packets.destination, packets.protocol, packets.destination_port)
+        return [self._service_of(rule) for model, rule in rules
+                if len(rules) == 1 or matching(model, rule, destination)]
 
     def _service_on_path(self, change: TrafficChange) -> str:
         """Return the service whose rules the connections match, if it is the same for all of them."""

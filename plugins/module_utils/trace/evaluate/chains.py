@@ -67,7 +67,7 @@ class Walk:
         table = self._rules.models[base.table]
         texts, active, next_position = table.chains[chain], [entering], 0
         verdicts: list[RuleVerdict] = []
-        for position in table.candidates(chain, entering):
+        for position in table.candidates(chain, entering, self._summaries is not None):
             if self._all_steps and position > next_position:
                 active = [one.after(Step(base.name, base.table, chain, next_position + 1, "", "another destination",
                                          position - next_position)) for one in active]

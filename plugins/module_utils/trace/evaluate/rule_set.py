@@ -71,7 +71,10 @@ class RuleSet(Host):
         other = copy(self)
         if find_set is not None:
             # The conditions of a rule contain the members of sets.
-            other.find_set, other._cache, other.tables = lru_cache(maxsize=None)(find_set), {}, {}
+            other.find_set, other.tables = lru_cache(maxsize=None)(find_set), {}
+            if self.routing:
+                # Parsed rules refer to routes, which callers replace.
+                other._cache = {}
         other._load(tables)
         return other
 

@@ -52,7 +52,9 @@ def describe_addresses(host: Host, addresses: Ranges) -> str:
     if inside in (host.local, subtract(host.local, host.interface_addresses("lo") or ())):
         return THIS_NODE
     found = list(networks(host, inside))
-    # The other networks are named only if they are fewer. For a single IPv6 address, there would be more than 100.
+    if only(inside) is not None:
+        return found[0]
+    # The other networks are named only if they are fewer. For a small IPv6 network, there would be more than 100.
     others = list(islice(networks(host, subtract(complement(inside), host.received)), len(found) + 1))
     if not others:
         return "any address"

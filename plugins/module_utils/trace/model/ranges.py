@@ -19,6 +19,8 @@ NONE: Ranges = ()
 
 #: The kernel's limit for the name of an interface, with the final zero byte.
 _NAME_BYTES = 16
+#: To copy a set with more borders costs more than to search it.
+_MANY_BORDERS = 200
 
 
 def single(number: int) -> Ranges:
@@ -53,6 +55,8 @@ def complement(ranges: Ranges) -> Ranges:
 
 def subtract(one: Ranges, other: Ranges) -> Ranges:
     """Return the numbers that are only in the first set."""
+    if len(other) > _MANY_BORDERS:
+        other = intersect(one, other)
     return intersect(one, complement(other))
 
 

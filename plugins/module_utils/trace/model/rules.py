@@ -110,8 +110,8 @@ class RuleTable(Protocol):
     def compiled(self, rule: str) -> tuple[Rule, ...]:
         """Return what a rule means. Lists of addresses give several rules."""
 
-    def candidates(self, chain: str, branch: Branch) -> Iterable[int]:
-        """Return the positions of a chain's rules. Rules for other destinations may be left out."""
+    def candidates(self, chain: str, branch: Branch, by_port: bool, /) -> Iterable[int]:
+        """Return the positions of a chain's rules. Those for other addresses, or ``by_port`` ports, may be left out."""
 
     def expanded(self) -> Mapping[str, Sequence[str]]:
         """Return the chains with one rule for each element of a set, so that each change is one of a rule."""
@@ -124,6 +124,9 @@ class RuleTable(Protocol):
 
     def destination(self, rule: str) -> int | None:
         """Return the destination of an expanded rule if it is a single address."""
+
+    def required_destination(self, rule: str) -> int | None:
+        """Like :meth:`destination`, but only if the rule certainly does nothing with packets to other addresses."""
 
     def new_destinations(self, rule: str) -> Iterable[int | None]:
         """Return the addresses that an expanded rule translates to. None stands for several or unknown ones."""

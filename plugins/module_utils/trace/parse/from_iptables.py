@@ -16,7 +16,7 @@ from ...netfilter.rules.meaning import Match, Meaning, meanings
 from ...netfilter.rules.text import target_of
 from ..model.host import Host
 from ..model.packets import Branch
-from ..model.ranges import members, single, union
+from ..model.ranges import members, only, single, union
 from ..model.rules import ACCEPT, FILTER, NAT, NAT_PRIORITIES, ROUTE, BaseChain, Rule, unreadable_rule
 from ..model.values import address_number
 from .iptables_conditions import conditions_of
@@ -31,6 +31,8 @@ _STATELESS_MATCHES = frozenset({"comment", "tcp", "udp", "sctp", "multiport", "i
                                 "limit", "connlimit"})
 _MAPPED = re.compile(r"(?<!\S)(! |)-([sd]) (?=::ffff:\d+\.)")
 _single_destination = re.compile(r"-d ([0-9a-f.:]+)/(?:32|128) ").match
+_single_port = re.compile(r'(?:-d \S+ )?-p \w+ (?:-m comment --comment (?:"[^"\\]*"|[^\s"]+) )?'
+                          r"-m (?:tcp|udp|sctp) --dport ([1-9]\d*) ").match
 ipsets_in = re.compile(r"--match-set (\S+)").findall
 
 
@@ -43,6 +45,8 @@ class _Index(NamedTuple):
     by_address: dict[int, list[int]]
     #: The positions of all other rules.
     others: list[int]
+    #: These again, by their single port. None stands for all other rules.
+    by_port: dict[int | None, list[int]]
 
 
 def _keeping_mapped(rule: str) -> str:
@@ -72,7 +76,7 @@ class IptablesTable:
     """Implements :class:`RuleTable`."""
 
     def __init__(self, name: str, table: Table, host: Host, cache: dict[object, Any]) -> None:
-        """``cache``: parsed rules and indexes, which all tables with the same host can share."""
+        """``cache``: parsed rules and indexes, which all tables of the same node can share."""
         self.chains = table.chains
         self._host, self._cache = host, cache
         kind = name.partition(" ")[0]
@@ -83,13 +87,15 @@ class IptablesTable:
 
     def compiled(self, rule: str) -> tuple[Rule, ...]:
         """Return what a rule means. Lists of addresses give several rules."""
-        found: tuple[Rule, ...] | None = self._cache.get(rule)
+        # The conditions of a rule contain the members of its sets.
+        key = (rule, self._host.find_set) if "set " in rule else rule
+        found: tuple[Rule, ...] | None = self._cache.get(key)
         if found is None:
             try:
                 found = tuple(map(self._rule, meanings(_keeping_mapped(rule), self._host.family)))
             except (ValueError, LookupError):
                 found = (unreadable_rule(rule),)
-            self._cache[rule] = found
+            self._cache[key] = found
         return found
 
     def _rule(self, rule: Meaning) -> Rule:
@@ -101,14 +107,17 @@ class IptablesTable:
         return Rule(conditions, (statement_of(rule.target, self._host),), is_stateless=is_stateless,
                     names_interface=any(option[0] in ("-i", "-o") for option in rule.head))
 
-    def candidates(self, chain: str, branch: Branch) -> Iterable[int]:
+    def candidates(self, chain: str, branch: Branch, by_port: bool) -> Iterable[int]:
         """Return the positions of all rules but those for single addresses that the packets are not sent to."""
         rules, destination = self.chains[chain], branch.packets.destination
         if len(rules) <= _LONG_CHAIN:
             return range(len(rules))
         if id(rules) not in self._cache:
             self._cache[id(rules)] = self._index(rules)
-        _rules, addresses, by_address, others = self._cache[id(rules)]
+        _rules, addresses, by_address, others, of_port = self._cache[id(rules)]
+        port = only(branch.packets.destination_port)
+        if by_port and port is not None and not branch.observer:
+            others = sorted([*of_port.get(None, ()), *of_port.get(port, ())])
         if branch.observer:
             if (id(rules), "set") not in self._cache:
                 self._cache[id(rules), "set"] = union(map(single, addresses))
@@ -121,7 +130,11 @@ class IptablesTable:
         others: list[int] = []
         for position, address in enumerate(map(self.destination, rules)):
             (others if address is None else by_address.setdefault(address, [])).append(position)
-        return _Index(rules, sorted(by_address), by_address, others)
+        by_port: dict[int | None, list[int]] = {}
+        for position in others:
+            port = _single_port(rules[position])
+            by_port.setdefault(int(port[1]) if port else None, []).append(position)
+        return _Index(rules, sorted(by_address), by_address, others, by_port)
 
     def expanded(self) -> Mapping[str, Sequence[str]]:
         """Return the chains. Ipsets are not part of a table."""
@@ -141,6 +154,10 @@ class IptablesTable:
         """Return the destination of a rule if it is a single address."""
         found = _single_destination(rule)
         return None if found is None else address_number(found[1])
+
+    def required_destination(self, rule: str) -> int | None:
+        """Return the single destination that a rule begins with."""
+        return self.destination(rule)
 
     def new_destinations(self, rule: str) -> Iterable[int | None]:
         """Return the address that a rule translates to. None stands for several."""

@@ -29,6 +29,10 @@ _CALLS_OF_IP = {"BRIDGE PREROUTING": (0, LATE_PREROUTING), "BRIDGE FORWARD": (-1
 _NAMED_SET = re.compile(r'(!= )?@([^\s,"]+)(?! \{)(?= |$)')
 _ADDRESS = r"(\d+(?:\.\d+){3}|[0-9a-f]*:[0-9a-f]*:[0-9a-f:]*)"
 _destination = re.compile(rf"ip6? daddr (?:[^@{{!]*@\S+ \{{ )?{_ADDRESS} ").search
+_ONE_ELEMENT = r"(?: \. meta l4proto \. th dport)? (?:vmap )?@\S+ \{ (?=[^,}]*\})"
+_required_destination = re.compile(
+    r"(?:ct state new |ct status dnat |meta l4proto \w+ )?"
+    rf"(?:ip6? daddr |ip6? daddr{_ONE_ELEMENT}|ip6? saddr \. ip6? daddr{_ONE_ELEMENT}\S+ \. ){_ADDRESS} ").match
 _new_addresses = re.compile(rf"(?: : |^)\[?{_ADDRESS}(?![\w/-])").findall
 _translation = re.compile(r"\b(?:dnat (?:[a-z6. ]+ )?to |redirect\b)").search
 _targets = re.compile(r"(?:jump|goto) ([^\s,]+)").findall
@@ -73,7 +77,7 @@ class NftablesTable:
                 self._compiled[rule] = (unreadable_rule(rule),)
         return self._compiled[rule]
 
-    def candidates(self, chain: str, _branch: Branch) -> Iterable[int]:
+    def candidates(self, chain: str, _branch: Branch, _by_port: bool) -> Iterable[int]:
         """Return the positions of all rules."""
         return range(len(self.chains[chain]))
 
@@ -110,6 +114,11 @@ class NftablesTable:
     def destination(self, rule: str) -> int | None:
         """Return the destination of an expanded rule if it is a single address."""
         found = _destination(rule)
+        return None if found is None else _number(found[1])
+
+    def required_destination(self, rule: str) -> int | None:
+        """Return the single destination that an expanded rule begins with."""
+        found = _required_destination(rule)
         return None if found is None else _number(found[1])
 
     def new_destinations(self, rule: str) -> Iterable[int | None]:

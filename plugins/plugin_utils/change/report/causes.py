@@ -3,9 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Puts each changed connection of a host under the edits that cause it.
 
-``module_utils/commands/causes.py`` finds the causes on the node. A cause is the kind of a patch, its module, and the
-name of an option, a Service or an entry. ``rows`` has the parts of each change with their causes, unless a single patch
-is the cause ``of_all_rows``. If the search is ``unfinished``, no effect stands below an edit.
+``module_utils/commands/causes.py`` finds the causes on the node. If the search is ``unfinished``, no effect stands
+below an edit.
 
 Previews and ``plan_report`` have no search. There, a connection stands under the Service or the entry that it is about.
 No connection is left out, and none changes whether it is a loss.
@@ -14,11 +13,12 @@ No connection is left out, and none changes whether it is a loss.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE, UNRECORDED
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
+from ....module_utils.reconcile.outlook_fields import FoundCauses, PatchCause
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
@@ -85,7 +85,7 @@ class HostEdits:
         """``traffic``: what the report shows; None if it is unknown."""
         self.host, self.traffic, self._is_preview = host, traffic, is_preview
         self.changing = [module for module in modules if module.changed]
-        self._search: Mapping[str, Any] = next((module.causes for module in modules if module.causes), {})
+        self._search = cast(FoundCauses, next((module.causes for module in modules if module.causes), {}))
         #: The result of ``service_edits``; None if the old objects are unknown.
         self.services: Mapping[str, Any] | None = self._search.get("services")
         self._service_names = _present_names(self.services or {})
@@ -170,7 +170,7 @@ class HostEdits:
             return False
         return [module, entry] in self._search.get("edited_entries", [[module, entry]])
 
-    def _caused_by(self, change: Change, causes: Sequence[Sequence[str]]) -> list[tuple[Edit, str]]:
+    def _caused_by(self, change: Change, causes: Sequence[PatchCause]) -> list[tuple[Edit, str]]:
         edits = list(dict.fromkeys(edit for cause in causes for edit in self._edits_of(change, *cause)))
         if not edits:
             return [(_unknown(self._search.get("unfinished") or "the node may have changed while it was read"), "")]

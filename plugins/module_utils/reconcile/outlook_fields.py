@@ -1,0 +1,70 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The fields of an outlook and of its causes, as a node returns them and a report reads them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple, TypedDict
+
+from ..trace.compare.traffic import TrafficEffects
+
+
+class PatchCause(NamedTuple):
+    """An edit that changes connections. It reaches the controller as a list."""
+
+    #: The kind of its patch, see ``commands/patches.py``.
+    kind: str
+    module: str
+    #: The option, Service or entry; empty if there is none.
+    name: str
+
+
+class CausedPart(TypedDict):
+    """The connections and effects of a row that have the same causes."""
+
+    causes: list[PatchCause]
+    effects: list[str]
+    #: Like an item of ``changes``. None for all connections of the row.
+    part: dict[str, Any] | None
+
+
+class FoundCauses(TypedDict, total=False):
+    """The result of the search for causes."""
+
+    #: By ``row_key``. It is missing if one edit is the cause ``of_all_rows``.
+    rows: dict[str, list[CausedPart]]
+    of_all_rows: PatchCause
+    #: Why the search has ended early, and the traceback if that is a fault of the code.
+    unfinished: str
+    traceback: str
+    #: The result of ``service_edits``, if the old objects are known.
+    services: Mapping[str, Any]
+    service_count: int
+    #: The number of Services of a node that gets its first rules. There is no search then.
+    first_services: int
+    balancer_pools: Sequence[str]
+    #: Module and name of the floating IPs, pools and ranges that change because their objects do.
+    edited_entries: list[list[str]]
+    #: Chain and text of the rules that no run has written.
+    stray_rules: list[list[str]]
+
+
+class _WithCauses(TypedDict, total=False):
+    nodenet_causes: FoundCauses
+
+
+class OutlookFields(_WithCauses):
+    """An outlook without the results of expectations. ``Outlook`` of the controller explains the other fields."""
+
+    changed: bool
+    #: The joint effect of the modules, if it is needed.
+    traffic: TrafficEffects | None
+    before: Mapping[str, Mapping[str, str]]
+    after: Mapping[str, Mapping[str, str]]
+    cluster_cidrs: Sequence[str]
+    addresses: Sequence[str]
+    routes: Sequence[tuple[str, str]]
+    has_all_routes: bool
+    pods: Mapping[str, str]
