@@ -142,7 +142,9 @@ def main(services=100, rounds=3, nodes=3):
     print(f"{summary}\n\nping: {ping}\nreview: {review}")
     print(f"{nodes} nodes, {services} Services: {review.seconds / ping.seconds:.1f} pings, "
           f"{len(summary.splitlines())} lines of summary")
-    assert "8 edits, 1 with a loss" in summary, "an edit is missing, or an effect has no cause"
+    # A plan lists only 400 harmless changes, and the summary says so.
+    counts = "8 edits, 1 with a loss" if services <= 300 else "8 edits"
+    assert counts in summary and "unknown cause" not in summary, "an edit is missing, or an effect has no cause"
 
 
 if __name__ == "__main__":
