@@ -254,13 +254,13 @@ status:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.commands.commit_guard import GuardOptions, run
-from ..module_utils.commands.module_exit import exit_with
+from ..module_utils.commands.module_exit import exit_with, warn_of
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(**GuardOptions.module_arguments(), supports_check_mode=True)
-    exit_with(module, lambda: run(GuardOptions.from_params(module.params, module.check_mode), module.warn))
+    exit_with(module, lambda: run(GuardOptions.from_params(module.params, module.check_mode), warn_of(module)))
 
 
 if __name__ == "__main__":

@@ -57,13 +57,13 @@ kept_servers:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.commands.ipvs_cleanup import clean_up_ipvs
-from ..module_utils.commands.module_exit import exit_with
+from ..module_utils.commands.module_exit import exit_with, warn_of
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(argument_spec={}, supports_check_mode=True)
-    exit_with(module, lambda: clean_up_ipvs(module.check_mode, module.warn))
+    exit_with(module, lambda: clean_up_ipvs(module.check_mode, warn_of(module)))
 
 
 if __name__ == "__main__":

@@ -125,14 +125,14 @@ installed:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.module_exit import exit_with
+from ..module_utils.commands.module_exit import exit_with, warn_of
 from ..module_utils.commands.node_agent import NodeAgentOptions, run
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(**NodeAgentOptions.module_arguments(), supports_check_mode=True)
-    exit_with(module, lambda: run(NodeAgentOptions.from_params(module.params, module.check_mode), module.warn))
+    exit_with(module, lambda: run(NodeAgentOptions.from_params(module.params, module.check_mode), warn_of(module)))
 
 
 if __name__ == "__main__":

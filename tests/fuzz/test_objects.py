@@ -46,10 +46,8 @@ def from_file(name: str, params: dict[str, Any], objects: Objects) -> Output | R
     from unittest import mock
 
     from ansible_collections.metal.nodenet.plugins.module_utils.cluster import input as cluster_input
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy import module
 
-    with mock.patch.object(cluster_input, "read_input", lambda _params, _warnings: objects), \
-            mock.patch.object(module, "read_input", lambda _params, _warnings: objects):
+    with mock.patch.object(cluster_input, "read_input", lambda _params, _warnings: objects):
         return run(name, params)
 
 

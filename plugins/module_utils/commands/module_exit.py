@@ -25,14 +25,16 @@ LOST_VALUE = "lost_value"
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
     """Run an action, and exit the module with its result or with the message of its exception, and with ``more``."""
-    # Ansible adds these warnings to the result itself.
-    warn = module.warn
-    module.warn = lambda warning, **details: warn(_as_utf8(warning), **details)
     result, has_failed = outcome_of(action, module.params)
     result = _as_utf8({**result, **more})
     if has_failed:
         module.fail_json(**result)
     module.exit_json(**result)
+
+
+def warn_of(module: AnsibleModule) -> Callable[[str], None]:
+    """Return ``module.warn`` for texts that can quote rules."""
+    return lambda warning: module.warn(_as_utf8(warning))
 
 
 def _as_utf8(value: Any) -> Any:
