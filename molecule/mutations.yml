@@ -393,3 +393,27 @@
   file: plugins/plugin_utils/change/runs.py
   old: "attempts[str(host)] = attempt"
   new: "pass"
+- what: The path of an expectation ends at its first node
+  tests: tests/integration/change/test_expectation_paths.py
+  test: test_each_node_and_address_of_a_path_counts
+  file: plugins/plugin_utils/change/expected/paths.py
+  old: "if handover is None:"
+  new: "if True:"
+- what: An expectation shrinks with its Service
+  tests: tests/integration/change/test_expectation_paths.py
+  test: test_a_break_is_what_was_met_and_the_run_ends
+  file: plugins/module_utils/expectations/node_check.py
+  old: "self._old = ConnectionFinder(old, self._view)"
+  new: "pass"
+- what: A forbidden port is checked only at the first address of a node
+  tests: tests/unit/plugin_utils/test_expected_connections.py
+  test: test_the_destinations
+  file: plugins/module_utils/expectations/connections.py
+  old: " if works else addresses"
+  new: ""
+- what: A node port is taken to have a health check
+  tests: tests/unit/plugin_utils/test_expected_connections.py
+  test: test_the_destinations
+  file: plugins/module_utils/expectations/connections.py
+  old: "frontend.kind == LOAD_BALANCER and "
+  new: ""

@@ -11,7 +11,7 @@ from typing import Any
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import TAKEN_OVER, check_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import JUDGED_PATHS, TAKEN_OVER, check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import OF_EXPECTATIONS, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import count_expectations
@@ -53,6 +53,7 @@ class ActionModule(Step):
         if judges_all:
             return self._judge_all(judges_losses)
         forget_values(self.host)
+        JUDGED_PATHS.discard(self.host)
         try:
             modules = NodeModules(self, self.variables, cluster)
             plan, failure = check_node(modules, Window.of_host(self.host), judges_losses)
@@ -60,6 +61,8 @@ class ActionModule(Step):
                 if plan.outlook:
                     plan = plan._replace(results=modules.with_causes(*plan))
                 plan.record(_RESULTS, self.host, modules.gate)
+                if plan.paths:
+                    JUDGED_PATHS.add(self.host, plan.paths)
         except INPUT_ERRORS as error:
             failure = {"failed": True, "msg": str(error)}
         outcome = outcomes.FAILED if TIMED_OUT.get(self.host) else outcomes.REFUSED
@@ -84,6 +87,7 @@ class ActionModule(Step):
                 groups.setdefault((outcome, problem), []).append(host)
         if not groups:
             return {}
+        JUDGED_PATHS.clear()
         stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
         message = _message(groups, stopped, has_only_losses=losses.keys() == stopped.keys())
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
-from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import ExpectationRequest
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import (
+    ExpectationRequest,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
@@ -18,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expect_variables import requested_entry
 
 MODULES = {module.__name__.rpartition(".")[2]: module
            for module in (kube_nat_chains, calico_masq, floating_ip, service_loop_block)}
@@ -26,14 +29,16 @@ MODULES = {module.__name__.rpartition(".")[2]: module
 class ForkedModules(NodeModules):
     """The modules on a node. ``options``: those of each module."""
 
+    other_expectations = ()
+
     def __init__(self, node, options, expect=()):
         self._node, self.host, self.sent, self.commands = node, node.name, options, []
         self.expectations, self.record = [read_expectation("entry", entry) for entry in expect], HostRecord(node.name)
 
     def _expectation_request(self, sent):
         module, options = next(iter(sent.items()))
-        entries = [(list(entry), True) for entry in self.expectations]
-        return list(ExpectationRequest(entries, [options["node_name"]], module, options)) if entries else None
+        entries = [requested_entry(entry, [options["node_name"]], {}) for entry in self.expectations]
+        return ExpectationRequest(entries, [options["node_name"]]).as_argument(module, options) if entries else None
 
     def command(self, name, arguments):
         self.commands.append(name)

@@ -13,10 +13,10 @@ from typing import Any
 from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import input_for_check, may_be_followed
 from ..agent.last_applied import MODULE_ORDER
-from ..agent.last_input import items_in, other_readable_params
+from ..agent.last_input import items_in, other_readable_params, recorded_params
 from ..cluster.input import cluster_objects, with_inline_services, with_one_file
-from ..expectations.node_check import NodeCheck
-from ..expectations.results import EXPECTED, ExpectationRequest
+from ..expectations.node_check import NodeCheck, RunObjects
+from ..expectations.results import EXPECTED, as_json, from_json
 from ..felix.address_names import FLOATING_IPS, POOLS
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
@@ -47,16 +47,15 @@ from .run_module import validated_run
 _MOST_ROUTES = 1000
 
 
-def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations: Sequence[Any] | None = None,
+def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations: Mapping[str, Any] | None = None,
             edits: ModuleEdits | None = None) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
     ``runs``: the modules that change rules. ``traffic`` of the result is None unless there are several, or
-    ``compares_all`` lifts the limit of destinations. ``expectations``: the fields of an ``ExpectationRequest``.
+    ``compares_all`` lifts the limit of destinations. ``expectations``: see ``ExpectationRequest.as_argument``.
     With ``edits``, the result also has the causes of the effects.
     """
-    request = ExpectationRequest(*expectations) if expectations else None
-    source = [validated_run(request.module, request.options)] if request else []
+    source = [validated_run(expectations["module"], expectations["options"])] if expectations else []
     whole = begin_whole_run([*runs, *source])
     own: list[RulesChange] = []
     is_joint = compares_all or len(runs) > 1
@@ -71,8 +70,9 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     result = outlook_of(whole, whole.node, None)
     if changes:
         _add_effects(result, whole, changes, runs, compares_all, edits)
-    if request:
-        return {**result, EXPECTED: list(map(list, NodeCheck(whole, request, _objects(whole, *source[0])).results()))}
+    if expectations:
+        check = NodeCheck(whole, from_json(expectations["request"]), _objects(whole, *source[0]))
+        return {**result, EXPECTED: as_json(check.paths())}
     return dict(result)
 
 
@@ -98,20 +98,29 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
         result["nodenet_causes"] = find_causes(whole, runs, edits, described_rows())
 
 
-def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> Sequence[Any]:
+def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> RunObjects:
     """Return the objects of a module's run. If it has none, return those of the Services that the node has."""
     task = definition.options.from_params(with_one_file(params), True)
-    state_dir, given = StateDir(task.state_dir), params
+    state_dir = StateDir(task.state_dir)
     if definition.has_services and may_be_followed(task):
         followed = input_for_check(state_dir, definition.name, whole.node, task.cluster_read_at).merged(task, [])
         if followed is not None:
-            return followed
-    if task.state == "present" and task.cluster:
-        return with_inline_services(cluster_objects(task, None, []) or (), params.get("services"),
-                                    params.get("endpoint_slices"))
-    if task.state != "present" or not definition.has_services:
-        given = dict(other_readable_params(replace(task, cluster=None), last_configuration(state_dir, MODULE_ORDER[0])))
-    return items_in(given) if given else ()
+            return RunObjects(followed, has_earlier_run=True)
+    return _with_last_run(task, params, definition.has_services)
+
+
+def _with_last_run(task: ModuleOptions, params: Mapping[str, Any], has_services: bool) -> RunObjects:
+    stored = last_configuration(StateDir(task.state_dir), MODULE_ORDER[0])
+    has_earlier_run = bool(stored.params or recorded_params(stored.module))
+    last = other_readable_params(replace(task, cluster=None), stored)
+    objects = RunObjects((), None, has_earlier_run, lacks_old_objects=has_services and not last)
+    if task.state != "present" or not (task.cluster or has_services):
+        return objects._replace(after=items_in(last) if last else ())
+    if has_services and other_readable_params(task, stored):
+        objects = objects._replace(before=items_in(last))
+    in_file = cluster_objects(task, None, []) if task.cluster else None
+    return objects._replace(after=with_inline_services(in_file or (), params.get("services"),
+                                                       params.get("endpoint_slices")))
 
 
 def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> OutlookFields:

@@ -5,14 +5,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from ipaddress import ip_network
 from typing import NamedTuple
 
+from ..messages import first_names
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.rules.addresses import family_of
-from .expectation import CLUSTER_IP, NODE_PORT, NODES, OUTSIDE, PODS, Expectation, ExpectedTarget, as_address
+from .expectation import (
+    CLUSTER_IP,
+    LOAD_BALANCER,
+    NODE_PORT,
+    NODES,
+    OUTSIDE,
+    PODS,
+    Expectation,
+    ExpectedTarget,
+    as_address,
+    as_network,
+)
 from .layout import Backend, ClusterLayout, ServiceFrontend, is_within, of_family
+from .reasons import NO_ENDPOINTS
 
 _OUTSIDE_PORT = 443
 _NODE_PORTS = range(30000, 32768)
@@ -21,17 +35,21 @@ _NODE_PORTS = range(30000, 32768)
 class Unresolved(Exception):
     """An expectation names something that the objects do not have."""
 
-    def __init__(self, text: str, is_certain: bool = True) -> None:
-        """``is_certain``: False if it may exist, and was only not read."""
+    def __init__(self, text: str, is_certain: bool = True, lacks_pods: bool = False) -> None:
+        """``is_certain``: False if it may exist, and was only not read. ``lacks_pods``: only pods are missing."""
         super().__init__(text)
-        self.is_certain = is_certain
+        self.is_certain, self.lacks_pods = is_certain, lacks_pods
+
+
+class NotExposed(Exception):
+    """An expectation forbids a frontend that its Service does not have, so it is met without any connection."""
 
 
 class Viewpoint(NamedTuple):
     """A node, and what is known about the hosts around it."""
 
     node: str
-    #: The first address of each family takes the node ports.
+    #: Those that other hosts can use. A node port must work at the first one of each family.
     addresses: Sequence[str]
     #: The addresses of its pods, or the networks of its next ones.
     pods: Sequence[str]
@@ -43,7 +61,7 @@ class Viewpoint(NamedTuple):
 
 
 class ExpectedConnection(NamedTuple):
-    """One connection of an expectation."""
+    """One connection of an expectation. A network in place of an address stands for its hosts outside the cluster."""
 
     address: str
     port: int
@@ -52,20 +70,24 @@ class ExpectedConnection(NamedTuple):
     title: str
     frontend: ServiceFrontend | None = None
     backends: Sequence[Backend] = ()
-    #: Whether the connection fails unless the node translates its destination.
+    #: Whether the connection fails unless a node translates its destination.
     needs_translation: bool = False
     #: ``PODS``, ``NODES`` or ``OUTSIDE``, and the client's address.
     client: str = ""
     source: str = ""
+    #: Whether a process of the node uses that address, and not the one that its route gives it.
+    is_bound: bool = False
     #: The only addresses that may get the connection; empty for any.
     receivers: Sequence[str] = ()
     #: Whether nothing says at which node it arrives. It then concerns the nodes that translate its destination.
     arrives_anywhere: bool = False
+    #: The other nodes to which the health check of a load balancer leads it instead.
+    served_by: Sequence[str] = ()
 
     @property
     def family(self) -> str:
         """The address family."""
-        return str(family_of(self.address))
+        return str(family_of(self.address.partition("/")[0]))
 
     @property
     def label(self) -> str:
@@ -74,52 +96,82 @@ class ExpectedConnection(NamedTuple):
 
 
 class ConnectionFinder:
-    """The connections of expectations on one node."""
+    """The connections of expectations on one node. Methods raise ``Unresolved`` and ``NotExposed``."""
 
     def __init__(self, layout: ClusterLayout, viewpoint: Viewpoint) -> None:
         self._layout, self._view = layout, viewpoint
 
-    def connections(self, expectation: Expectation) -> list[ExpectedConnection]:
-        """Return the connections; none if they pass only other nodes. Raises ``Unresolved``."""
-        client, sources = self._sources(expectation.source)
-        if not sources:
+    def connections(self, expectation: Expectation, other_hosts: Sequence[str] = ()) -> list[ExpectedConnection]:
+        """Return those that begin on this node, or enter the cluster here. ``other_hosts``: those of ``via``."""
+        clients = {client: sources for client, sources in self._clients(expectation.source).items() if sources}
+        if not clients:
             return []
         receivers = self._addresses_of(expectation.reaches) if expectation.reaches else ()
-        connections = [destination._replace(client=client, source=source, receivers=receivers)
-                       for destination in self._destinations(expectation, client)
-                       for source in of_family(sources, destination.family)
-                       if expectation.family in ("", destination.family)]
+        is_bound = bool(as_network(expectation.source))
+        connections = [destination._replace(client=client, source=source, receivers=receivers, is_bound=is_bound)
+                       for destination in self.destinations(expectation, is_outside=clients.keys() == {OUTSIDE})
+                       for client, sources in clients.items() for source in of_family(sources, destination.family)]
         if not connections:
             raise Unresolved("source and destination have no addresses in the same family")
-        return [placed for connection in connections for placed in self._placed(connection, expectation)]
+        return [placed for connection in connections for placed in self._placed(connection, expectation, other_hosts)]
 
-    def _sources(self, source: str) -> tuple[str, Sequence[str]]:
-        """Return the kind of the client, and its addresses. It has none if it is on another node."""
+    def _clients(self, source: str) -> dict[str, Sequence[str]]:
+        """Return the addresses of each kind of client, without those of other nodes."""
         view, layout = self._view, self._layout
         if source == OUTSIDE:
-            return OUTSIDE, view.outside
+            return {OUTSIDE: view.outside}
         if source == PODS:
             if not view.pods:
                 raise Unresolved("neither routes nor objects show the addresses of the node's pods", is_certain=False)
-            return PODS, _one_of_each_block(view.pods)
+            return {PODS: self._sample_pods}
         if source in (NODES, view.node):
-            return NODES, [address for family in FAMILIES for address in of_family(view.addresses, family)[:1]]
+            return {NODES: _first_of_each_family(view.addresses)}
         if source in layout.nodes:
-            return NODES, ()
+            return {}
+        if as_network(source) and not as_address(source):
+            return self._clients_in(source)
         if "/" not in source and not as_address(source):
-            raise Unresolved(f"the cluster has no Node {source}", is_certain=bool(layout.nodes))
-        return self._single_source(source)
+            raise self._no_node(source)
+        return self._single_client(source)
 
-    def _single_source(self, source: str) -> tuple[str, Sequence[str]]:
+    def has_clients_outside(self, source: str) -> bool:
+        """Return whether the key ``from`` has addresses outside of the cluster."""
+        return source == OUTSIDE or bool(as_network(source) and self._layout.outside_part(source))
+
+    def has_clients_elsewhere(self, source: str) -> bool:
+        """Return whether the key ``from`` is known to have other nodes, or their pods."""
+        addresses = [source] if as_network(source) else self._view.named_pods.get(source, ())
+        nodes = {source, *map(self.node_of, addresses)} & self._layout.nodes.keys()
+        return source in (PODS, NODES) or bool(nodes - {self._view.node})
+
+    @cached_property
+    def _sample_pods(self) -> list[str]:
+        return _one_of_each_block(self._view.pods)
+
+    def _no_node(self, name: str) -> Unresolved:
+        nodes = sorted(self._layout.nodes)
+        return Unresolved(f"the cluster has no Node {name}. It has {first_names(nodes) or 'none'}", bool(nodes))
+
+    def _clients_in(self, network: str) -> dict[str, Sequence[str]]:
+        view = self._view
+        pods = [pod for pod in view.pods if is_within(pod, [network])]
+        if not pods and (is_within(network, view.pods) or self._layout.node_of(network) == view.node):
+            pods = [network]
+        return {PODS: _one_of_each_block(pods),
+                NODES: [address for address in view.addresses if is_within(address, [network])],
+                OUTSIDE: [network] if self._layout.outside_part(network) else []}
+
+    def _single_client(self, source: str) -> dict[str, Sequence[str]]:
         addresses = self._addresses_of(source)
-        node = self._node_of(addresses[0])
+        node = self.node_of(addresses[0])
         if node == self._view.node:
-            return NODES if addresses[0] in self._view.addresses else PODS, addresses
+            return {NODES if addresses[0] in self._view.addresses else PODS: addresses}
         if node or "/" in source or is_within(source, self._layout.pools):
-            return PODS, ()
-        return OUTSIDE, addresses
+            return {}
+        return {OUTSIDE: addresses}
 
-    def _node_of(self, address: str) -> str:
+    def node_of(self, address: str) -> str:
+        """Return the node that has an address, or has it for its pods; empty if none has."""
         is_own = address in self._view.addresses or address in self._view.pods
         return self._view.node if is_own else self._layout.node_of(address)
 
@@ -130,83 +182,170 @@ class ConnectionFinder:
         if addresses := self._view.named_pods.get(pod):
             return addresses
         if self._view.has_all_pods:
-            raise Unresolved(f"the cluster has no running pod {pod}")
+            raise Unresolved(f"the cluster has no running pod {pod}", lacks_pods=True)
         raise Unresolved(f"the objects lack the pod {pod}. Export the Pods, or give its address", is_certain=False)
 
-    def _destinations(self, expectation: Expectation, client: str) -> list[ExpectedConnection]:
+    def destinations(self, expectation: Expectation, is_outside: bool = False) -> list[ExpectedConnection]:
+        """Return the connections without their clients. ``is_outside``: no client is in the cluster."""
         target = expectation.target
-        if target.address:
-            return self._at_address(target)
-        if not target.name:
-            return _to_host(self._view.outside, OUTSIDE, target._replace(port=target.port or _OUTSIDE_PORT))
+        if target.node:
+            found = self._of_nodes(target, expectation.works)
+        elif "/" in target.address:
+            found = self._in_network(target)
+        elif target.address:
+            found = self._at_address(target)
+        elif target.name:
+            found = self._of_object(expectation, is_outside)
+        else:
+            found = _to_hosts(self._view.outside, OUTSIDE, target._replace(port=target.port or _OUTSIDE_PORT))
+        return [connection for connection in found if expectation.family in ("", connection.family)]
+
+    def _of_nodes(self, target: ExpectedTarget, works: bool) -> list[ExpectedConnection]:
+        nodes = {*self._layout.nodes, self._view.node}
+        if target.node != NODES and target.node not in nodes:
+            raise self._no_node(target.node)
+        return [connection._replace(title=f"{_family_name(address)} {target.node}")
+                for node in sorted(nodes) if target.node in (NODES, node)
+                for address in self._node_addresses(node, works)
+                for connection in self._at_address(target._replace(address=address))]
+
+    def _node_addresses(self, node: str, works: bool) -> Sequence[str]:
+        """Return the addresses at which a port must be open, or those at which it must be closed."""
+        addresses = self._view.addresses if node == self._view.node else self._layout.node_addresses(node)
+        return _first_of_each_family(addresses) if works else addresses
+
+    def _in_network(self, target: ExpectedTarget) -> list[ExpectedConnection]:
+        layout, network = self._layout, target.address
+        frontends = [frontend.address for frontend in layout.frontends_at(target.port) if frontend.address]
+        known = dict.fromkeys([*layout.node_by_address, *self._view.addresses, *layout.node_by_pod, *frontends,
+                               *filter(as_address, self._view.pods)])
+        found = [connection if connection.frontend else connection._replace(title=network)
+                 for address in known if is_within(address, [network])
+                 for connection in self._at_address(target._replace(address=address))]
+        if layout.outside_part(network):
+            found.append(ExpectedConnection(network, target.port, target.protocol or "tcp", network))
+        if not found:
+            raise Unresolved(f"no pod, Node or Service is known in {network}", is_certain=False)
+        return found
+
+    def _of_object(self, expectation: Expectation, is_outside: bool) -> list[ExpectedConnection]:
+        target = expectation.target
         if target.kind != "Pod" and target.name in self._layout.services:
-            return self._of_service(expectation, client)
+            return self._of_service(expectation, is_outside)
         if target.kind == "Pod" or (not target.kind and target.name in self._view.named_pods):
             if not target.port:
                 raise Unresolved(f"the pod {target.name} needs the number of a port")
-            return _to_host(self._addresses_of(target.name), "pod", target)
+            return _to_hosts(self._addresses_of(target.name), "pod", target)
         if not self._layout.services:
             raise Unresolved("the input has no Services", is_certain=False)
         raise Unresolved(f"the cluster has no Service {target.name}")
 
-    def _of_service(self, expectation: Expectation, client: str) -> list[ExpectedConnection]:
-        target = expectation.target
-        frontends = [frontend for frontend in self._layout.frontends(target.name)
-                     if target.selects(frontend.port_name, frontend.service_port, frontend.protocol)
-                     and expectation.frontend in ("", frontend.kind)]
-        if client == OUTSIDE and not expectation.frontend:
-            frontends = [frontend for frontend in frontends if frontend.kind != CLUSTER_IP]
-        if not frontends:
-            raise Unresolved(f"the Service {target.name} has no such port or frontend for this client")
+    def _of_service(self, expectation: Expectation, is_outside: bool) -> list[ExpectedConnection]:
+        layout, name = self._layout, expectation.target.name
+        if layout.is_external_name(name):
+            raise Unresolved(f"the Service {name} is an ExternalName, whose address only DNS knows", is_certain=False)
+        frontends = _of_kind(_with_port(list(layout.frontends(name)), expectation.target), expectation, is_outside)
+        if layout.is_headless(name):
+            return self._of_endpoints(frontends, expectation.works)
+        own = self._node_addresses(self._view.node, expectation.works)
         return [self._at_frontend(frontend, address) for frontend in frontends
-                for address in self._frontend_addresses(frontend)]
+                for address in ([frontend.address] if frontend.address else of_family(own, frontend.family))]
 
-    def _frontend_addresses(self, frontend: ServiceFrontend) -> list[str]:
-        return [frontend.address] if frontend.address else of_family(self._view.addresses, frontend.family)[:1]
+    def _of_endpoints(self, ports: Sequence[ServiceFrontend], works: bool) -> list[ExpectedConnection]:
+        found = [ExpectedConnection(backend.address, backend.port, port.protocol,
+                                    f"{_family_name(backend.address)} endpoints")
+                 for port in ports for backend in self._layout.backends(port) if backend.is_serving or not works]
+        if not found:
+            raise Unresolved(NO_ENDPOINTS, lacks_pods=True) if works else NotExposed
+        return found
 
     def _at_frontend(self, frontend: ServiceFrontend, address: str) -> ExpectedConnection:
         title = frontend.address or f"{_family_name(address)} node port"
         return ExpectedConnection(address, frontend.port, frontend.protocol, title, frontend,
-                                  list(self._layout.backends(frontend)), needs_translation=True)
+                                  self._layout.backends(frontend), needs_translation=True)
 
     def _at_address(self, target: ExpectedTarget) -> list[ExpectedConnection]:
-        address, is_own = target.address, target.address in self._view.addresses
-        frontends = [frontend for frontend in self._layout.all_frontends
-                     if target.selects("", frontend.port, frontend.protocol) and frontend.family == family_of(address)
-                     and (is_own if frontend.kind == NODE_PORT else frontend.address == address)]
-        is_of_service = (is_own and target.port in _NODE_PORTS) or is_within(address, self._layout.service_cidrs)
+        address = target.address
+        is_of_node = address in self._view.addresses or address in self._layout.node_by_address
+        frontends = [frontend for frontend in self._layout.frontends_at(target.port)
+                     if target.protocol in ("", frontend.protocol) and frontend.family == family_of(address)
+                     and (is_of_node if frontend.kind == NODE_PORT else frontend.address == address)]
+        is_of_service = (is_of_node and target.port in _NODE_PORTS) or is_within(address, self._layout.service_cidrs)
         return [self._at_frontend(frontend, address) for frontend in frontends] or [
             ExpectedConnection(address, target.port, target.protocol or "tcp", address,
                                needs_translation=is_of_service)]
 
-    def _placed(self, connection: ExpectedConnection, expectation: Expectation) -> Iterator[ExpectedConnection]:
-        """Yield a connection if this node has a part in it."""
-        own = self._view.node
-        if connection.frontend:
-            if not (expectation.works and self._is_served_elsewhere(connection, expectation.target)):
-                yield connection
-            return
-        owner = self._node_of(connection.address)
-        receiver = self._node_of(connection.receivers[0]) if connection.receivers else ""
+    def _placed(self, connection: ExpectedConnection, expectation: Expectation,
+                other_hosts: Sequence[str]) -> Iterator[ExpectedConnection]:
+        """Yield a connection unless it enters the cluster at another node, or not at all."""
         if connection.client != OUTSIDE:
-            # Only the node of its pod translates a floating IP. The others must let the connection leave.
-            yield connection if receiver in ("", own) else connection._replace(receivers=())
-        elif expectation.via or (owner or receiver) in ("", own):
-            is_placed = bool(expectation.via or owner or receiver)
+            yield connection
+            return
+        owner, frontend = self._layout.node_by_address.get(connection.address), connection.frontend
+        if owner not in (None, self._view.node):
+            return
+        if not frontend:
+            yield from self._placed_by_owner(connection, expectation)
+        elif frontend.kind != CLUSTER_IP or expectation.frontend or as_address(expectation.target.address):
+            has_health_check = frontend.kind == LOAD_BALANCER and frontend.is_local and expectation.works
+            if has_health_check:
+                connection = connection._replace(served_by=self._healthy_nodes(connection, expectation, other_hosts))
+            yield connection
+
+    def _placed_by_owner(self, connection: ExpectedConnection,
+                         expectation: Expectation) -> Iterator[ExpectedConnection]:
+        owner = self.node_of(connection.address)
+        place = owner or (self.node_of(connection.receivers[0]) if connection.receivers else "")
+        if expectation.via or place in ("", self._view.node):
             yield connection._replace(needs_translation=connection.needs_translation or not owner,
-                                      arrives_anywhere=not is_placed)
+                                      arrives_anywhere=not (expectation.via or place))
 
-    def _is_served_elsewhere(self, connection: ExpectedConnection, target: ExpectedTarget) -> bool:
-        """Return whether the health check of a load balancer keeps the connection away from this node."""
-        if connection.client != OUTSIDE or target.address in self._view.addresses:
-            return False
-        nodes = {backend.node for backend in connection.backends if backend.is_serving}
-        return bool(connection.frontend and connection.frontend.is_local and nodes) and self._view.node not in nodes
+    def _healthy_nodes(self, connection: ExpectedConnection, expectation: Expectation,
+                       other_hosts: Sequence[str]) -> list[str]:
+        """Return the other nodes that a load balancer prefers to this one."""
+        nodes = {backend.node for backend in connection.backends if backend.is_serving and backend.node}
+        if self._view.node in nodes:
+            return []
+        # A host with another name can be any Node.
+        if expectation.via and self._layout.nodes.keys() >= {*other_hosts}:
+            nodes &= {*other_hosts, *expectation.via}
+        return sorted(nodes)
 
 
-def _to_host(addresses: Sequence[str], title: str, target: ExpectedTarget) -> list[ExpectedConnection]:
+def _with_port(frontends: Sequence[ServiceFrontend], target: ExpectedTarget) -> list[ServiceFrontend]:
+    selected = [frontend for frontend in frontends
+                if target.selects(frontend.port_name, frontend.service_port, frontend.protocol)]
+    if not selected:
+        ports = _listed(f"{frontend.port_name} {frontend.service_port}/{frontend.protocol}".strip()
+                        for frontend in frontends)
+        raise Unresolved(f"the Service {target.name} has no such port. It has {ports}")
+    return selected
+
+
+def _of_kind(frontends: Sequence[ServiceFrontend], expectation: Expectation, is_outside: bool) -> list[ServiceFrontend]:
+    selected = [frontend for frontend in frontends if expectation.frontend in ("", frontend.kind)]
+    if is_outside and not expectation.frontend:
+        selected = [frontend for frontend in selected if frontend.is_external]
+    if selected:
+        return selected
+    if not expectation.works:
+        raise NotExposed
+    raise Unresolved(f"the Service {expectation.target.name} has no frontend "
+                     f"{expectation.frontend or 'for clients outside'}. "
+                     f"It has {_listed(frontend.kind for frontend in frontends)}")
+
+
+def _listed(texts: Iterable[str]) -> str:
+    return first_names(list(dict.fromkeys(texts)), 10) or "none"
+
+
+def _to_hosts(addresses: Sequence[str], title: str, target: ExpectedTarget) -> list[ExpectedConnection]:
     return [ExpectedConnection(address, target.port, target.protocol or "tcp", f"{_family_name(address)} {title}")
             for address in addresses]
+
+
+def _first_of_each_family(addresses: Sequence[str]) -> list[str]:
+    return [address for family in FAMILIES for address in of_family(addresses, family)[:1]]
 
 
 def _family_name(address: str) -> str:

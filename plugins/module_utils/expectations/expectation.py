@@ -8,18 +8,18 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
 from ..cluster.fields import is_name
-from ..messages import short_repr
+from ..messages import first_names, short_repr
 from ..netfilter.model import FAMILIES
 
 PODS, NODES, OUTSIDE = "pods", "nodes", "outside"
 CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP = "cluster_ip", "node_port", "load_balancer", "external_ip"
 _FRONTENDS = (CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP)
 _KINDS = {"service": "Service", "svc": "Service", "pod": "Pod"}
-_target = re.compile(r"(?:\[([^\]]+)\]|([^:]+))(?::([^:]+))?").fullmatch
+_target = re.compile(r"(?:\[([^\]]+)\]|([0-9a-fA-F:]+/[0-9]+(?=:)|[^:]+))(?::([^:]+))?").fullmatch
 _numbered_port = re.compile(r"([0-9]{1,5})(?:/(tcp|udp|sctp))?").fullmatch
 
 
@@ -31,10 +31,27 @@ def as_address(text: object) -> str:
         return ""
 
 
-class ExpectedTarget(NamedTuple):
-    """The parts of the key ``to``. Without ``address`` and ``name``, it is the outside."""
+def as_network(text: str) -> str:
+    """Return a network or a single address in its canonical form; an empty text for anything else."""
+    try:
+        network = ip_network(text, strict=False)
+    except ValueError:
+        return ""
+    return "" if "%" in text else str(network if network.num_addresses > 1 else network[0])
 
+
+def unknown_via(names: Sequence[str]) -> str:
+    """Return the message for names in the key ``via`` that select nothing."""
+    return f"via: the inventory has no host or group {first_names(names)}"
+
+
+class ExpectedTarget(NamedTuple):
+    """The parts of the key ``to``. Without ``address``, ``node`` and ``name``, it is the outside."""
+
+    #: An address or a network.
     address: str = ""
+    #: The name of a Node, or ``NODES``.
+    node: str = ""
     #: NAMESPACE/NAME of a Service, or else of a pod. ``kind`` can select one of them.
     name: str = ""
     kind: str = ""
@@ -59,8 +76,10 @@ class ExpectedTarget(NamedTuple):
     def _at(self, host: str) -> ExpectedTarget | None:
         if host == OUTSIDE:
             return None if self.port_name else self
-        if address := as_address(host):
+        if address := as_network(host):
             return self._replace(address=address) if self.port else None
+        if _is_node(host):
+            return self._replace(node=host) if self.port and host != PODS else None
         if self.port_name and not is_name(self.port_name):
             return None
         prefix, _slash, name = host.partition("/")
@@ -112,19 +131,22 @@ class Expectation(NamedTuple):
 
 def _is_object(text: str) -> bool:
     parts = text.split("/")
-    return len(parts) == 2 and all(map(is_name, parts)) and not as_address(parts[0])
+    return len(parts) == 2 and all(map(is_name, parts)) and not ("." in parts[0] and parts[1].isdecimal())
+
+
+def _is_node(text: str) -> bool:
+    return is_name(text) and not text.replace(".", "").isdecimal()
 
 
 def _is_source(text: str) -> bool:
-    is_node = is_name(text) and not text.replace(".", "").isdecimal()
-    return is_node or _is_object(text) or bool(as_address(text))
+    return _is_node(text) or _is_object(text) or bool(as_network(text))
 
 
 #: The check of each key that has a text, and what completes "... is not".
 _TEXTS: dict[str, tuple[Any, str]] = {
-    "from": (_is_source, "pods, nodes, outside, NAMESPACE/POD, a node or a single address"),
-    "to": (ExpectedTarget.of, "outside, outside:PORT, NAMESPACE/NAME, NAMESPACE/NAME:PORT, ADDRESS:PORT or "
-                              "[IPV6-ADDRESS]:PORT"),
+    "from": (_is_source, "pods, nodes, outside, NAMESPACE/POD, a node, an address or a network"),
+    "to": (ExpectedTarget.of, "outside, outside:PORT, NAMESPACE/NAME, NAMESPACE/NAME:PORT, NODE:PORT, nodes:PORT, "
+                              "ADDRESS:PORT, NETWORK:PORT or [IPV6-ADDRESS]:PORT"),
     "via": (re.compile(r"[\w.:-]{1,253}").fullmatch, "the name of a host or a group"),
     "frontend": (_FRONTENDS.__contains__, f"one of {', '.join(_FRONTENDS)}"),
     "family": (FAMILIES.__contains__, "ipv4 or ipv6"),
@@ -156,7 +178,9 @@ def _checked(place: str, key: str, value: Any) -> Any:
     for text in texts:
         if not isinstance(text, str) or not is_valid(text):
             raise ValueError(f"{place}.{key}: {short_repr(text)} is not {description}")
-    return tuple(map(str, texts)) if key == "via" else as_address(value) or str(value)
+    if key == "via":
+        return tuple(map(str, texts))
+    return (as_network(value) if key == "from" else as_address(value)) or str(value)
 
 
 def _contradiction(expectation: Expectation) -> str:
@@ -165,6 +189,6 @@ def _contradiction(expectation: Expectation) -> str:
         return "a connection that must not work can have neither reaches nor masqueraded"
     if expectation.frontend and (not target.name or target.kind == "Pod"):
         return "frontend needs the name of a Service in the key to"
-    if expectation.source == OUTSIDE and not (target.name or target.address):
+    if expectation.source == OUTSIDE and not (target.name or target.address or target.node):
         return "such a connection passes no node"
     return ""

@@ -9,7 +9,7 @@ It reads no option of a module: an expectation must not come from the variables 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from ipaddress import ip_network
@@ -18,9 +18,14 @@ from typing import Any, NamedTuple
 from ..cluster.lenient import mapping_in, mappings_among, value_at
 from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of
-from ..trace.model.ranges import subtract, union
+from ..trace.model.ranges import Ranges, subtract, union
 from ..trace.model.values import network_ranges
 from .expectation import CLUSTER_IP, EXTERNAL_IP, LOAD_BALANCER, NODE_PORT, as_address
+
+#: The kind of the ports of a headless Service, which have no address.
+_HEADLESS = "only endpoints"
+#: Without pools, the pod network is taken to be at least this wide around the networks of the nodes, by version.
+_POD_PREFIX = {4: 16, 6: 56}
 
 
 class Backend(NamedTuple):
@@ -45,8 +50,13 @@ class ServiceFrontend(NamedTuple):
     #: Name and number of the port in the Service.
     port_name: str
     service_port: int
-    #: Whether clients outside get only the endpoints of the node at which they arrive.
+    #: Whether its traffic policy is Local: the internal one for a cluster IP, else the external one.
     is_local: bool
+
+    @property
+    def is_external(self) -> bool:
+        """Whether it is meant for clients outside."""
+        return self.kind not in (CLUSTER_IP, _HEADLESS)
 
 
 def is_within(network: str, networks: Iterable[str]) -> bool:
@@ -80,9 +90,19 @@ class ClusterLayout:
             self._kinds[str(item.get("kind"))].append(item)
         self.nodes = {str(value_at(item, "metadata", "name")): item for item in self._kinds["Node"]}
         self.services = {_path(item, value_at(item, "metadata", "name")): item for item in self._kinds["Service"]}
+        self._backends: dict[object, Sequence[Backend]] = {}
         self._slices = defaultdict(list)
         for item in self._kinds["EndpointSlice"]:
             self._slices[_path(item, value_at(item, "metadata", "labels", "kubernetes.io/service-name"))].append(item)
+
+    def items_without(self, services: Collection[str]) -> Iterator[Any]:
+        """Yield the objects, except some Services and their EndpointSlices."""
+        for kind, items in self._kinds.items():
+            if kind not in ("Service", "EndpointSlice"):
+                yield from items
+        for name, service in self.services.items():
+            if name not in services:
+                yield from (service, *self._slices.get(name, ()))
 
     def node_addresses(self, node: str) -> list[str]:
         """Return the addresses of a Node, the internal ones first."""
@@ -115,13 +135,17 @@ class ClusterLayout:
 
     def pods_on(self, node: str) -> list[str]:
         """Return the addresses of a node's pods. For a family without any, return the networks of its next pods."""
-        real, assigned = self._pods_by_node.get(node, ()), self._assigned.get(node, ())
+        real, assigned = self._pods_by_node.get(node, ()), self._enabled(self._assigned.get(node, ()))
         return [text for family in FAMILIES for text in of_family(real, family) or of_family(assigned, family)]
 
     def possible_pods_on(self, node: str) -> list[str]:
         """Like :meth:`pods_on`, with the pools for a family of which nothing else is known."""
-        pods = self.pods_on(node)
-        return [text for family in FAMILIES for text in of_family(pods, family) or of_family(self.pools, family)]
+        pods, pools = self.pods_on(node), self._enabled(self.pools)
+        return [text for family in FAMILIES for text in of_family(pods, family) or of_family(pools, family)]
+
+    def _enabled(self, networks: Iterable[str]) -> list[str]:
+        """Return the networks from which a new pod can get its address."""
+        return [network for network in networks if not is_within(network, self._disabled_pools)]
 
     @cached_property
     def _pods_by_node(self) -> dict[str, list[str]]:
@@ -144,10 +168,29 @@ class ClusterLayout:
 
     @cached_property
     def pools(self) -> list[str]:
-        """The networks of Calico's pools for pods."""
+        """The networks of Calico's pools for pods. A disabled pool counts only if a real pod is in it."""
         specs = [mapping_in(item, "spec") for item in self._kinds["IPPool"]]
-        return valid_networks([spec.get("cidr") for spec in specs
-                               if "Workload" in (_list(spec.get("allowedUses")) or ["Workload"])])
+        return [cidr for spec in specs if "Workload" in (_list(spec.get("allowedUses")) or ["Workload"])
+                for cidr in valid_networks([spec.get("cidr")])
+                if not spec.get("disabled") or any(is_within(pod, [cidr]) for pod in self.node_by_pod)]
+
+    @cached_property
+    def _disabled_pools(self) -> list[str]:
+        return valid_networks([value_at(item, "spec", "cidr") for item in self._kinds["IPPool"]
+                               if value_at(item, "spec", "disabled")])
+
+    def outside_part(self, network: str) -> Ranges:
+        """Return the addresses of a network that belong neither to nodes, nor to pods, nor to Services."""
+        return subtract(network_ranges(network), self._inside[str(family_of(network.partition("/")[0]))])
+
+    @cached_property
+    def _inside(self) -> dict[str, Ranges]:
+        assigned = [ip_network(text) for networks in self._assigned.values() for text in networks]
+        pods = self.pools or [str(network.supernet(new_prefix=min(network.prefixlen, _POD_PREFIX[network.version])))
+                              for network in assigned]
+        texts = [*pods, *self.node_by_pod, *self.node_by_address, *self.service_cidrs,
+                 *(frontend.address for frontend in self.all_frontends if frontend.address)]
+        return {family: union(map(network_ranges, of_family(texts, family))) for family in FAMILIES}
 
     @cached_property
     def service_cidrs(self) -> list[str]:
@@ -159,29 +202,64 @@ class ClusterLayout:
         """The frontends of all Services."""
         return [frontend for service in self.services for frontend in self.frontends(service)]
 
+    def frontends_at(self, port: int) -> Sequence[ServiceFrontend]:
+        """Return the frontends of all Services with one port."""
+        return self._by_port.get(port, ())
+
+    @cached_property
+    def _by_port(self) -> dict[int, list[ServiceFrontend]]:
+        by_port = defaultdict(list)
+        for frontend in self.all_frontends:
+            by_port[frontend.port].append(frontend)
+        return by_port
+
+    def is_headless(self, service: str) -> bool:
+        """Return whether clients connect directly to the endpoints of a Service."""
+        return _is_headless(mapping_in(self.services[service], "spec"))
+
+    def is_external_name(self, service: str) -> bool:
+        """Return whether a Service is only a name in DNS."""
+        return bool(value_at(self.services[service], "spec", "type") == "ExternalName")
+
+    def has_slices(self, service: str) -> bool:
+        """Return whether a Service has an EndpointSlice, even an empty one."""
+        return service in self._slices
+
     def frontends(self, service: str) -> Iterator[ServiceFrontend]:
         """Yield the frontends of a Service."""
         spec = mapping_in(self.services[service], "spec")
-        is_local = spec.get("externalTrafficPolicy") == "Local"
         for kind, family, address in _frontend_addresses(self.services[service]):
+            is_local = spec.get("internalTrafficPolicy" if kind == CLUSTER_IP else "externalTrafficPolicy") == "Local"
             for port in mappings_among(spec.get("ports")):
                 number = port.get("nodePort" if kind == NODE_PORT else "port")
                 if number and isinstance(number, int):
                     yield ServiceFrontend(service, kind, family, address, number, _protocol(port),
-                                          port.get("name") or "", port.get("port", 0), is_local and kind != CLUSTER_IP)
+                                          port.get("name") or "", port.get("port", 0), is_local)
 
-    def backends(self, frontend: ServiceFrontend) -> Iterator[Backend]:
-        """Yield the endpoints of a frontend."""
+    def backends(self, frontend: ServiceFrontend) -> Sequence[Backend]:
+        """Return the endpoints of a frontend."""
+        key = frontend.service, frontend.port_name, frontend.protocol, frontend.family
+        if key not in self._backends:
+            self._backends[key] = list(self._read_backends(frontend))
+        return self._backends[key]
+
+    def _read_backends(self, frontend: ServiceFrontend) -> Iterator[Backend]:
         for item in self._slices.get(frontend.service, ()):
             for port in mappings_among(item.get("ports")):
                 if (port.get("name") or "", _protocol(port)) == (frontend.port_name, frontend.protocol):
                     yield from _backends(item, frontend.family, port.get("port") or 0)
 
 
+def _is_headless(spec: Mapping[str, Any]) -> bool:
+    return "None" in (spec.get("clusterIP"), *_list(spec.get("clusterIPs")))
+
+
 def _frontend_addresses(service: Mapping[str, Any]) -> Iterator[tuple[str, str, str]]:
     spec, ingress = mapping_in(service, "spec"), value_at(service, "status", "loadBalancer", "ingress")
     # With ipMode Proxy, the load balancer connects to the node port.
     balancers = [entry.get("ip") for entry in mappings_among(ingress) if entry.get("ipMode") != "Proxy"]
+    if _is_headless(spec):
+        yield from ((_HEADLESS, family, "") for family in FAMILIES)
     for cluster_ip in _addresses(spec.get("clusterIPs") or [spec.get("clusterIP")]):
         family = str(family_of(cluster_ip))
         yield CLUSTER_IP, family, cluster_ip

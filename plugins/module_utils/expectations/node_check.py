@@ -1,36 +1,72 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides on one node which expectations a run meets, which it breaks, and which have failed before it."""
+"""Traces the part that one node has in each expectation. The controller joins the parts, and judges them."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from ipaddress import ip_interface
-from typing import Any
+from functools import lru_cache
+from typing import Any, NamedTuple
 
-from ..felix.address_names import shown_entries
+from ..felix.address_names import FLOATING_IPS, shown_entries
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import FAMILIES
-from ..node_state.parts.network import NETWORK, Network
+from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.listeners import NODE_LISTENERS
+from ..node_state.parts.network import NETWORK
 from ..reconcile.whole_run import WholeRun
 from ..trace.compare.frontends import has_proxy_rules
-from ..trace.compare.surroundings import PodPlace, Surroundings
+from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import intersect, only
-from ..trace.model.routing import UNICAST, Routing
-from ..trace.model.values import INTERNET, network_ranges
-from .connections import ConnectionFinder, ExpectedConnection, Unresolved, Viewpoint
-from .expectation import PODS, Expectation
+from .connections import ConnectionFinder, ExpectedConnection, NotExposed, Unresolved
+from .expectation import NODES, OUTSIDE, PODS, Expectation, as_address, unknown_via
 from .layout import ClusterLayout, of_family
-from .results import ExpectationRequest, ExpectationResult, Grade
-from .tracing import FamilyTracer, Graded
+from .node_rules import FamilyRules
+from .results import (
+    BothSides,
+    EntryPaths,
+    EntryProblem,
+    ExpectationRequest,
+    Fate,
+    NodePaths,
+    RequestedEntry,
+    Start,
+    Target,
+    Way,
+)
+from .tracing import FamilyTracer
+from .tunnels import describe_links
+from .viewpoint import viewpoint_of
+from .written_services import WrittenServices
 
-#: No further trace begins after so many seconds.
-_TIME_LIMIT = 60
+#: If each node is a sender, each follows its connections only to so many others, which come next by name.
+_MOST_PEERS = 32
+#: Connections that differ only in their address.
+_Group = list[ExpectedConnection]
+
+
+class RunObjects(NamedTuple):
+    """The objects of the cluster."""
+
+    after: Sequence[Any]
+    #: Those of the node's last run; None if they are the same, or unknown.
+    before: Sequence[Any] | None = None
+    has_earlier_run: bool = False
+    #: Whether the run writes the rules of Services, and their old objects are unknown.
+    lacks_old_objects: bool = False
+
+
+class _Resolved(NamedTuple):
+    """The connections of an entry for one set of objects."""
+
+    groups: dict[object, _Group]
+    problem: Unresolved | None = None
+    is_unexposed: bool = False
 
 
 def has_no_rules(families: Sequence[RuleSet]) -> bool:
@@ -41,125 +77,212 @@ def has_no_rules(families: Sequence[RuleSet]) -> bool:
 class NodeCheck:
     """The expectations of one node."""
 
-    def __init__(self, whole: WholeRun, request: ExpectationRequest, items: Sequence[Any]) -> None:
-        """``whole``: the run with all its plans. ``items``: the objects of the cluster."""
-        self._whole, self._request, self._end = whole, request, time.monotonic() + _TIME_LIMIT
+    def __init__(self, whole: WholeRun, request: ExpectationRequest, objects: RunObjects) -> None:
+        """``whole``: the run with all its plans."""
+        self._whole, self._request, self._began = whole, request, time.monotonic()
         self._has_changes = any(change.after is not change.before for change in whole.changes)
-        self._is_first_write = (self._has_changes and request.has_all_modules
+        self._is_first_write = (self._has_changes and request.has_all_modules and not objects.has_earlier_run
                                 and has_no_rules([change.before for change in whole.changes]))
-        layout = ClusterLayout(items, request.pods)
+        self._layout = self._both_layouts = ClusterLayout(objects.after, request.pods)
         names = [*request.node_names, whole.node.hostname()]
-        node = next((name for name in names if name in layout.nodes), None) or request.options.get("node_name")
-        self._finder = ConnectionFinder(layout, _viewpoint(whole.node.read(NETWORK), layout, node or names[0], request))
-        self._tracers: dict[str, FamilyTracer] = {}
+        self._node = next((name for name in names if name in self._layout.nodes), request.node_names[:2][-1])
+        self._view = viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request)
+        self._new = self._old = ConnectionFinder(self._layout, self._view)
+        if (before := self._old_objects(objects)) is not None:
+            old = ClusterLayout(before, request.pods)
+            self._old = ConnectionFinder(old, self._view)
+            self._both_layouts = ClusterLayout(objects.after, {**old.node_by_pod, **self._layout.node_by_pod})
+        self._floating_ips = {address for change in whole.changes for rules in (change.before, change.after)
+                              for address in shown_entries(rules)[FLOATING_IPS]}
         self._local_clients: set[str] = set()
+        self._tracer = lru_cache(maxsize=None)(self._new_tracer)
 
-    def results(self) -> list[ExpectationResult]:
-        """Return at least one result for each expectation."""
-        results: list[ExpectationResult] = []
-        connections: list[tuple[Expectation, ExpectedConnection]] = []
-        for fields, is_selected in self._request.entries:
-            expectation = Expectation(*fields)
-            results.append(ExpectationResult(expectation.text, expectation.subject))
-            if is_selected:
-                connections += ((expectation, connection) for connection in self._resolve(expectation, results))
-        self._local_clients = {connection.source for _entry, connection in connections if connection.client == PODS}
-        results += (self._check(*pair) for pair in connections)
-        if self._request.is_retired:
-            results = [result for result in results if result.is_broken]
-        return list(dict.fromkeys(results))
+    def _old_objects(self, objects: RunObjects) -> Iterable[Any] | None:
+        if not (objects.lacks_old_objects and self._has_changes):
+            return objects.before
+        written = WrittenServices([change.before for change in self._whole.changes])
+        return written.objects(self._layout, self._new.node_of)
 
-    def _resolve(self, expectation: Expectation, results: list[ExpectationResult]) -> list[ExpectedConnection]:
-        """Return the connections of an expectation. Add a result if it names something that is missing."""
+    def paths(self) -> NodePaths:
+        """Return the answer for the controller."""
+        paths = NodePaths((), self._node, self._view.addresses, node_count=len(self._layout.nodes),
+                          is_first_write=self._is_first_write, is_retired=self._request.is_retired)
         try:
-            return self._finder.connections(expectation)
-        except Unresolved as error:
-            results.append(ExpectationResult(
-                expectation.text, expectation.subject, int(Grade.FAILED if error.is_certain else Grade.UNKNOWN),
-                error.is_certain and self._is_first_write, reason=str(error),
-                missing_service=expectation.target.name if expectation.works else ""))
-            # The receiver may exist, and a run must not stop its connections.
-            if not error.is_certain:
-                with suppress(Unresolved):
-                    return self._finder.connections(expectation._replace(reaches=""))
-        return []
-
-    def _check(self, expectation: Expectation, connection: ExpectedConnection) -> ExpectationResult:
-        result = ExpectationResult(expectation.text, expectation.subject)
-        try:
-            before, after = self._trace(expectation, connection)
+            return self._with_arrivals(paths._replace(entries=self._entries()))
         except NetfilterError as error:
-            return result._replace(grade=int(Grade.UNKNOWN), is_broken=self._has_changes, reason=one_line(error))
-        if connection.arrives_anywhere and not (before.translations or after.translations):
-            return result
-        if after.grade == Grade.MET:
-            return result._replace(grade=int(Grade.MET))
-        is_broken = after.grade > before.grade or (self._is_first_write and after.grade > Grade.UNKNOWN)
-        may_move = connection.arrives_anywhere or not connection.needs_translation
-        is_released = may_move and before.translations and not after.translations
-        return result._replace(grade=int(after.grade), is_broken=is_broken, label=connection.label, reason=after.reason,
-                               released_address=connection.address if is_released else "")
+            problem = EntryProblem(one_line(error), is_certain=False, is_broken=self._has_changes)
+            return paths._replace(entries=[EntryPaths(entry.expectation, problems=[problem])
+                                           for entry in self._request.entries])
 
-    def _trace(self, expectation: Expectation, connection: ExpectedConnection) -> tuple[Graded, Graded]:
-        """Return the grades before and after the run. Raises ``NetfilterError``."""
-        if time.monotonic() > self._end:
-            raise NetfilterError(f"the traces have taken more than {_TIME_LIMIT} seconds")
-        tracer = self._tracer(connection.family)
+    def _entries(self) -> list[EntryPaths]:
+        others = [RequestedEntry(entry, is_selected=False, other_hosts=entry.via)
+                  for entry in self._request.of_other_hosts]
+        resolved = [(entry, _resolve(self._old, entry), _resolve(self._new, entry))
+                    for entry in (*self._request.entries, *others)]
+        self._local_clients = {group[0].source for _entry, *sides in resolved for side in sides
+                               for group in side.groups.values() if group[0].client == PODS}
+        return [EntryPaths(entry.expectation, list(self._starts(entry.expectation, old, new)),
+                           list(self._problems(entry, new.problem)), bool(old.problem), self._served(entry))
+                for entry, old, new in resolved]
+
+    def _problems(self, entry: RequestedEntry, error: Unresolved | None) -> Iterator[EntryProblem]:
+        if names := [name for name in entry.unknown_names if name not in self._layout.nodes]:
+            yield EntryProblem(unknown_via(names))
+        if error:
+            is_mistake = error.is_certain and not error.lacks_pods
+            yield EntryProblem(str(error), error.is_certain, is_broken=is_mistake and self._is_first_write)
+
+    def _starts(self, expectation: Expectation, old: _Resolved, new: _Resolved) -> Iterator[Start]:
+        if new.is_unexposed:
+            yield Start("", BothSides([Way(Fate.BLOCKED)]))
+        for key, group in new.groups.items():
+            yield from self._start(expectation, group, old.groups.get(key, []))
+        for key, group in old.groups.items():
+            if expectation.works and key not in new.groups and group[0].frontend and not group[0].served_by:
+                gone = Way(Fate.ASTRAY, f"the Service {group[0].frontend.service} no longer has this frontend")
+                for start in self._start(expectation, group, group):
+                    yield start._replace(sides=BothSides([gone], start.sides.ways(is_after=False)), has_vanished=True,
+                                         is_excused=False)
+
+    def _start(self, expectation: Expectation, group: _Group, old: _Group) -> Iterator[Start]:
+        """Yield a connection, unless it does not concern this node."""
+        first = group[0]
+        before = self._trace(expectation, old or group).ways(is_after=False)
+        after = self._trace(expectation, group).after
+        was_translated = _is_translated(before) and len(group) == 1 and "/" not in first.address
+        if not after or (first.arrives_anywhere and not _is_translated([*before, *after])):
+            return
+        was_elsewhere = not old or old[0].served_by or (first.arrives_anywhere and not was_translated)
+        yield Start(first.label, BothSides.of(before, after), first.address, first.protocol, first.client, first.source,
+                    first.receivers, first.needs_translation, first.arrives_anywhere,
+                    is_frontend=bool(first.frontend) or was_translated, is_new=bool(was_elsewhere),
+                    served_by=first.served_by[:_MOST_PEERS],
+                    is_excused=expectation.works and self._lacks_pods(first, old, before))
+
+    def _lacks_pods(self, connection: ExpectedConnection, old: _Group, before: Sequence[Way]) -> bool:
+        """Return whether a connection fails because its pods are gone or not ready, which no run causes."""
+        frontend = connection.frontend
+        if not frontend:
+            return False
+        if not self._layout.has_slices(frontend.service):
+            # A Service without pods keeps an empty slice. If its pod is still here, the input has lost the slices.
+            return not any(pod in self._view.pods for way in before for pod in way.receivers)
+        nodes = {backend.node for backend in connection.backends if backend.is_serving}
+        stays_local = bool(old) and _needs_local_pod(connection) and _needs_local_pod(old[0])
+        return not nodes or (stays_local and self._node not in nodes)
+
+    def _trace(self, expectation: Expectation, group: _Group) -> BothSides:
+        tracer = self._tracer(group[0].family)
         if tracer is None:
-            disabled = Graded(Grade.FAILED if expectation.works else Grade.MET, f"the node has no {connection.family}")
-            return disabled, disabled
-        before = tracer.grade(tracer.before, expectation, connection)
-        if tracer.after is tracer.before:
-            return before, before
-        if before.translations:
-            # The address is that of a Service or a floating IP, so no host answers there.
-            connection = connection._replace(needs_translation=True)
-        after = tracer.grade(tracer.after, expectation, connection)
-        if expectation.works and _has_lost_its_pods(connection, before, tracer.surroundings):
-            before = before._replace(grade=Grade.FAILED)
-        return before, after
+            return BothSides([Way(Fate.BLOCKED, f"the node has no {group[0].family}")])
+        sides = tracer.start(group[0], [connection.address for connection in group], not expectation.works)
+        if expectation.via or (expectation.source not in (PODS, NODES) and group[0].client != OUTSIDE):
+            return sides
+        return BothSides.of(*(tuple(map(self._to_next_peers, sides.ways(is_after))) for is_after in (False, True)))
 
-    def _tracer(self, family: str) -> FamilyTracer | None:
-        for change in self._whole.changes:
-            if change.before.family == family and family not in self._tracers:
-                self._tracers[family] = FamilyTracer(self._whole.node, (change.before, change.after),
-                                                     self._request.sysctls, of_family(self._local_clients, family))
-        return self._tracers.get(family)
+    def _to_next_peers(self, way: Way) -> Way:
+        """Keep the work linear in a large cluster. Each receiver is still checked, by the nodes before it."""
+        if not way.handover or len(way.receivers) <= _MOST_PEERS:
+            return way
+        peers = {*sorted({*way.handover.nodes}, key=lambda node: (node <= self._node, node))[:_MOST_PEERS]}
+        receivers, nodes = zip(*(pair for pair in zip(way.receivers, way.handover.nodes) if pair[1] in peers))
+        return way._replace(receivers=receivers, handover=way.handover._replace(nodes=nodes))
+
+    def _served(self, entry: RequestedEntry) -> list[Target]:
+        """Return the endpoints and addresses of this node to which other nodes certainly send an entry's packets."""
+        expectation = entry.expectation
+        if not expectation.works or (expectation.via and not entry.other_hosts):
+            return []
+        is_outside = not self._new.has_clients_elsewhere(expectation.source)
+        if is_outside and not self._new.has_clients_outside(expectation.source):
+            return []
+        crossing = [connection for connection in _destinations(self._new, expectation, is_outside)
+                    if not (connection.frontend.is_local if connection.frontend else is_outside)]
+        return _targets(end for connection in crossing for end in self._ends_here(self._new, connection))
+
+    def _ends_here(self, finder: ConnectionFinder, connection: ExpectedConnection) -> Iterator[tuple[str, str, int]]:
+        ends = [(backend.address, backend.port) for backend in connection.backends if backend.is_serving]
+        for address, port in ends if connection.frontend else [(connection.address, connection.port)]:
+            if "/" not in address and finder.node_of(address) == self._node:
+                yield address, connection.protocol, port
+
+    def _arriving(self, entries: Sequence[EntryPaths]) -> Iterator[tuple[str, str, int]]:
+        """Yield address, protocol and port of all that other nodes may send here, before or after the run."""
+        for entry in entries:
+            for finder in dict.fromkeys([self._old, self._new]):
+                for connection in _destinations(finder, entry.expectation):
+                    yield from self._ends_here(finder, connection)
+                    is_own = connection.address in self._view.addresses or connection.address in self._floating_ips
+                    if is_own and not entry.expectation.target.name:
+                        yield connection.address, connection.protocol, connection.port
+
+    def _with_arrivals(self, paths: NodePaths) -> NodePaths:
+        arrivals = [arrival for target in _targets(self._arriving(paths.entries))
+                    if (tracer := self._tracer(str(family_of(target.addresses[0]))))
+                    for arrival in tracer.arrivals(target)]
+        addresses = [*(arrival.target.addresses[0] for arrival in arrivals),
+                     *(start.address for entry in paths.entries for start in entry.starts)]
+        links = [link for family in FAMILIES if of_family(addresses, family) and (rules := self._rules(family))
+                 for link in describe_links(self._whole.node, rules, self._rules, list(self._layout.node_by_address))]
+        return paths._replace(arrivals=arrivals, links=links)
+
+    def _rules(self, family: str) -> FamilyRules | None:
+        tracer = self._tracer(family)
+        return tracer.rules if tracer else None
+
+    def _new_tracer(self, family: str) -> FamilyTracer | None:
+        node, layout = self._whole.node, self._both_layouts
+        change = next((change for change in self._whole.changes if change.before.family == family), None)
+        if change is None:
+            return None
+        pods = set(self._local_clients)
+        if not Surroundings.of(node.read(NETWORK), family).own_pods:
+            pods.update(filter(as_address, layout.pods_on(self._node)))
+        rules = FamilyRules(node, (change.before, change.after), self._request.sysctls, of_family(sorted(pods), family),
+                            layout.node_addresses(self._node))
+        return FamilyTracer(rules, layout, self._node, node.read(NODE_LISTENERS), self._began)
 
 
-def _has_lost_its_pods(connection: ExpectedConnection, before: Graded, surroundings: Surroundings) -> bool:
-    """Return whether the old rules lead only to pods that are gone or not ready, so that the run breaks nothing."""
-    if not connection.frontend or any(backend.is_serving for backend in connection.backends):
-        return False
-    unlisted = before.translations.difference(backend.address for backend in connection.backends)
-    return not any(surroundings.place_of(network_ranges(pod)) == PodPlace.HERE for pod in unlisted)
+def _resolve(finder: ConnectionFinder, entry: RequestedEntry) -> _Resolved:
+    groups: dict[object, _Group] = {}
+    if not entry.is_selected:
+        return _Resolved(groups)
+    expectation = entry.expectation
+    try:
+        connections = finder.connections(expectation, entry.other_hosts)
+    except NotExposed:
+        return _Resolved(groups, is_unexposed=True)
+    except Unresolved as error:
+        if expectation.reaches and not error.is_certain:
+            # The receiver may exist, and a run must not stop its connections.
+            groups = _resolve(finder, entry._replace(expectation=expectation._replace(reaches=""))).groups
+        return _Resolved(groups, error)
+    for connection in connections:
+        # An address that the entry names stays the same destination, whichever Service has it.
+        title = "" if as_address(expectation.target.address) else connection.title
+        key = connection.source, title, connection.port, connection.protocol, "/" in connection.address
+        groups.setdefault(key, []).append(connection)
+    return _Resolved(groups)
 
 
-def _viewpoint(network: Network, layout: ClusterLayout, node: str, request: ExpectationRequest) -> Viewpoint:
-    """Return what routes and objects say about a node. Its routes to pods are newer than any export."""
-    addresses, pods, outside = layout.node_addresses(node), [], []
-    for family in FAMILIES:
-        surroundings = Surroundings.of(network, family)
-        routed = [route.network.partition("/")[0] for route in network.routes.get(family, ())
-                  if route.type == UNICAST and only(network_ranges(route.network)) is not None
-                  and intersect(network_ranges(route.network), surroundings.own_pods)]
-        pods += routed or of_family(layout.possible_pods_on(node), family)
-        own = list(_own_networks(network, family, surroundings))
-        addresses += [text.partition("/")[0] for text in own]
-        outside.append(_outside(network, family, own))
-    return Viewpoint(node, addresses, pods, outside, request.named_pods, request.has_all_pods)
+def _destinations(finder: ConnectionFinder, entry: Expectation, is_outside: bool = False) -> list[ExpectedConnection]:
+    # The nodes on which the connections begin report what is missing.
+    with suppress(Unresolved, NotExposed):
+        return finder.destinations(entry, is_outside)
+    return []
 
 
-def _own_networks(network: Network, family: str, surroundings: Surroundings) -> Iterator[str]:
-    """Yield the node's addresses in networks with other hosts, with their prefix lengths."""
-    for link in network.links.values():
-        yield from (text for text in of_family(link.addresses, family)
-                    if intersect(network_ranges(text), surroundings.networks))
+def _targets(ends: Iterable[tuple[str, str, int]]) -> list[Target]:
+    by_port = defaultdict(list)
+    for address, protocol, port in sorted(set(ends)):
+        by_port[family_of(address), protocol, port].append(address)
+    return [Target(addresses, protocol, port) for (_family, protocol, port), addresses in by_port.items()]
 
 
-def _outside(network: Network, family: str, own_networks: Sequence[str]) -> str:
-    """Return an address of the internet. For a node without a route there, return that of a neighbour."""
-    if not own_networks or Routing(network, family).route_to(network_ranges(INTERNET[family])).type == UNICAST:
-        return INTERNET[family]
-    own = ip_interface(own_networks[0])
-    return str(next((host for host in own.network.hosts() if host != own.ip), INTERNET[family]))
+def _is_translated(ways: Iterable[Way]) -> bool:
+    return any(way.translated_by for way in ways)
+
+
+def _needs_local_pod(connection: ExpectedConnection) -> bool:
+    frontend = connection.frontend
+    return bool(frontend and frontend.is_local and (connection.client == OUTSIDE or not frontend.is_external))

@@ -1,156 +1,259 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Traces the connections of expectations through the rules of all programs on a node, before and after a run."""
+"""Traces connections through one node, before and after a run. It does not know what is expected of them."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple
+import time
+from collections.abc import Iterator, Sequence
+from itertools import product
 
-from ..felix.names import TABLE as CALICO_TABLE
-from ..kube_proxy.all_rules import read_all_rules
-from ..netfilter.kernel.routes import Link, Route
-from ..netfilter.model import IPV4
-from ..netfilter.nftables.model import NFT_FAMILIES
-from ..node_state.parts.network import NETWORK, Network
-from ..node_state.state import NodeState
-from ..trace.compare.surroundings import PodPlace, Surroundings
-from ..trace.evaluate.connection import Exchange, connect, place_of, sender, with_interfaces
+from ..messages import one_line
+from ..netfilter.errors import NetfilterError
+from ..netfilter.sockets import Listener
+from ..trace.compare.surroundings import PodPlace
+from ..trace.evaluate.connection import Exchange, sender
+from ..trace.evaluate.path import End
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.packets import NEW, Branch, Packets
-from ..trace.model.ranges import intersect, single
-from ..trace.model.routing import MAIN_TABLE, UNICAST, Routing
-from ..trace.model.rules import ACCEPT, DNAT, SNAT, UNKNOWN
-from ..trace.model.values import CLIENT_PORTS, network_ranges, protocol_number
+from ..trace.model.packets import NEW, OUT_INTERFACE, Branch, Packets
+from ..trace.model.ranges import (
+    NO_INTERFACE,
+    Ranges,
+    interface_names,
+    intersect,
+    members,
+    only,
+    only_interface,
+    single,
+    subtract,
+    union,
+)
+from ..trace.model.routing import NO_ROUTE
+from ..trace.model.rules import ACCEPT, UNKNOWN
+from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from .address_sets import SetConnector, divided
 from .connections import ExpectedConnection
-from .expectation import NODES, OUTSIDE, Expectation, as_address
-from .results import Grade
+from .expectation import NODES, PODS
+from .layout import ClusterLayout, of_family
+from .node_rules import ASSUMED_LINK, FamilyRules
+from .reasons import BY_SERVICE, Reasons, translator
+from .results import Arrival, BothSides, Fate, Handover, Target, Way
 
-#: The link of a pod that the node does not have yet. Felix knows no such link, and drops its packets in these chains.
-_ASSUMED_LINK, _DISPATCH_CHAINS = "caliassumed", "-wl-dispatch"
-
-
-class Graded(NamedTuple):
-    """What some rules do with a connection."""
-
-    grade: Grade
-    reason: str = ""
-    #: The addresses to which they translate its destination.
-    translations: frozenset[str] = frozenset()
+#: No further trace begins after so many seconds.
+TIME_LIMIT = 60
+#: Felix knows no assumed link, and drops its packets in these chains.
+_DISPATCH_CHAINS = "-wl-dispatch"
+#: Up to so many receivers that a node treats alike are all followed to their nodes.
+_FEW_RECEIVERS = 8
+#: Packets as they enter the node, and the condition on which they do.
+_Entering = tuple[Packets, str]
 
 
 class FamilyTracer:
-    """The rules of one family. Methods raise ``NetfilterError``."""
+    """The traces of one family."""
 
-    def __init__(self, node: NodeState, sides: Sequence[RuleSet], sysctls: Sequence[str], pods: Sequence[str]) -> None:
-        """``sides``: the tables that modules write, before and after the run. ``pods``: the local clients."""
-        family, network = sides[0].family, node.read(NETWORK)
-        rules, self._gaps = read_all_rules(node, family)
-        self.surroundings = Surroundings.of(network, family)
-        self._assumed_pods: list[str] = []
-        if routing := rules.routing:
-            self._assumed_pods = [pod for pod in pods if not _is_on_link(routing.route_to(network_ranges(pod)))]
-            rules.routing = Routing(_after_preparation(network, family, sysctls, self._assumed_pods), family)
-        planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}
-        foreign = {name: table for name, table in rules.tables.items() if name not in planned}
-        self.before = self.after = rules.with_tables({**foreign, **sides[0].tables}, sides[0].find_set)
-        if sides[1] is not sides[0]:
-            self.after = rules.with_tables({**foreign, **sides[1].tables}, sides[1].find_set)
+    def __init__(self, rules: FamilyRules, layout: ClusterLayout, node: str, listeners: Sequence[Listener],
+                 began: float) -> None:
+        """``layout``: has the old and the new pods. ``began``: when the time limit has begun."""
+        self.rules, self._layout, self._listeners = rules, layout, listeners
+        self._end = began + TIME_LIMIT
+        self._reasons = {side: Reasons(side) for side in (rules.before, rules.after)}
+        self._known_ways: dict[tuple[RuleSet, Packets], Sequence[Way]] = {}
+        self._hosts = sorted(map(address_number, of_family([*layout.node_by_pod, *layout.node_by_address],
+                                                           rules.family)))
+        self._own_pods = union(map(network_ranges, of_family(layout.pods_on(node), rules.family)))
 
-    def grade(self, rules: RuleSet, expectation: Expectation, connection: ExpectedConnection) -> Graded:
-        """Return how far a connection is from its expectation. ``rules``: ``before`` or ``after``."""
-        source, destination = network_ranges(connection.source), network_ranges(connection.address)
-        if connection.client == NODES and not as_address(expectation.source):
-            source = sender(rules, destination)
-        packets, from_node = with_interfaces(rules, Packets(
-            source, destination, single(protocol_number(connection.protocol)), CLIENT_PORTS, single(connection.port),
-            state=NEW))
-        exchanges = connect(rules, Branch(packets), from_node)
-        ways = [self._grade_way(rules, expectation, connection, exchange) for exchange in exchanges]
-        graded = _of_all_ways(exchanges, ways)
-        if graded.grade == Grade.MET and self._gaps:
-            graded = Graded(Grade.UNKNOWN, self._gaps[0])
-        return graded._replace(translations=frozenset(
-            _receiver(rules, exchange) for exchange in exchanges if exchange.request.branch.original))
+    def start(self, connection: ExpectedConnection, addresses: Sequence[str], must_fail: bool) -> BothSides:
+        """Return the ways of a connection that begins here, or enters the cluster here, to each of some addresses."""
+        packets = _packets(self._addresses([connection.source]), self._addresses(addresses), connection.protocol,
+                           connection.port)
+        if connection.client == NODES:
+            return self._both_sides(list(self._of_process(packets, connection.is_bound)))
+        if connection.client == PODS:
+            return self._both_sides([(_on(link, packets), "") for link in self.rules.links_to(packets.source)[:1]])
+        return self._both_sides(list(self._from_outside(packets, must_fail)))
 
-    def _grade_way(self, rules: RuleSet, expectation: Expectation, connection: ExpectedConnection,
-                   exchange: Exchange) -> Graded:
-        delivery, receiver = self._delivery(rules, connection, exchange), _receiver(rules, exchange)
-        if not expectation.works:
-            opposite = {Grade.FAILED: Graded(Grade.MET),
-                        Grade.MET: Graded(Grade.FAILED, f"it gets through{_because(exchange, DNAT)}")}
-            return opposite.get(delivery.grade, delivery)
-        if delivery.grade == Grade.FAILED or exchange.request.verdict != ACCEPT:
-            return delivery
-        if connection.receivers and receiver not in connection.receivers:
-            return Graded(Grade.DIFFERENT, f"it reaches {receiver}{_because(exchange, DNAT)}")
-        is_masqueraded = bool(exchange.request.branch.new_source)
-        # A pod that reaches itself is always masqueraded.
-        if expectation.masqueraded in (None, is_masqueraded) or receiver == connection.source:
-            return delivery
-        return Graded(Grade.DIFFERENT, f"it is masqueraded{_because(exchange, SNAT)}" if is_masqueraded
-                      else "no rule masquerades it")
+    def arrivals(self, target: Target) -> Iterator[Arrival]:
+        """Yield what happens on each link to the connections that other nodes send."""
+        rules, destinations = self.rules, self._addresses(target.addresses)
+        senders = dict.fromkeys(rules.behind[name] for name in (*rules.outer_links, "") if name in rules.behind)
+        for link in rules.outer_links:
+            yield Arrival(target, link, self._both_sides([
+                (_on(link, _packets(others, destinations, target.protocol, target.port)), "")
+                for sources in senders if (others := subtract(sources, destinations))]))
 
-    def _delivery(self, rules: RuleSet, connection: ExpectedConnection, exchange: Exchange) -> Graded:
-        """Return ``MET`` if one way of a connection works, whatever is expected."""
+    def _addresses(self, texts: Sequence[str]) -> Ranges:
+        """A network stands only for its hosts outside of the cluster."""
+        return union(intersect(self._layout.outside_part(text), self.rules.others) if "/" in text
+                     else network_ranges(text) for text in texts)
+
+    def _of_process(self, packets: Packets, is_bound: bool) -> Iterator[_Entering]:
+        rules = self.rules.after
+        own = intersect(packets.destination, rules.local)
+        alone = [single(first + offset) for first, end in zip(own[::2], own[1::2]) for offset in range(end - first)]
+        for part in filter(None, divided(packets.destination, [*alone, *self.rules.behind.values()])):
+            source = packets.source if is_bound else sender(rules, part)
+            yield packets._replace(source=source, destination=part, in_interface=NO_INTERFACE), ""
+
+    def _from_outside(self, packets: Packets, must_fail: bool) -> Iterator[_Entering]:
+        """Packets arrive on the link that has their destination, else on the link that leads to their source."""
+        rules = self.rules
+        subnets = {link: rules.subnets(link) for link in rules.uplinks}
+        for source, destination in product(divided(packets.source, rules.behind.values()),
+                                           divided(packets.destination, subnets.values())):
+            if not (source and destination):
+                continue
+            part = packets._replace(source=source, destination=destination)
+            owners = [link for link in subnets if intersect(subnets[link], destination)]
+            links = self._usual_links(source, owners)
+            yield from ((_on(link, part), "") for link in links)
+            for link in rules.uplinks:
+                if must_fail and link not in links:
+                    is_certain = link in owners or (not owners and self._has_route(link, source))
+                    yield _on(link, part), "" if is_certain else f"whether the network brings it to {link}"
+
+    def _usual_links(self, source: Ranges, owners: Sequence[str]) -> Sequence[str]:
+        is_far = self.rules.routing.route_to(single(source[0])).network.endswith("/0")
+        if is_far and owners:
+            return owners
+        return self.rules.links_to(source) or owners or self.rules.uplinks
+
+    def _has_route(self, link: str, source: Ranges) -> bool:
+        return bool(intersect(self.rules.surroundings.links_to(single(source[0])), interface_names(link)))
+
+    def _both_sides(self, entering: Sequence[_Entering]) -> BothSides:
+        return BothSides.of(*(
+            tuple(dict.fromkeys(way._replace(condition=way.condition or condition)
+                                for packets, condition in entering for way in self._ways(side, packets)))
+            for side in (self.rules.before, self.rules.after)))
+
+    def _ways(self, side: RuleSet, packets: Packets) -> Sequence[Way]:
+        if (side, packets) not in self._known_ways:
+            self._known_ways[side, packets] = self._trace(side, packets)
+        return self._known_ways[side, packets]
+
+    def _trace(self, side: RuleSet, packets: Packets) -> Sequence[Way]:
+        unknown = Way(Fate.UNKNOWN, sources=packets.source, destinations=packets.destination)
+        if time.monotonic() > self._end:
+            return [unknown._replace(reason=f"the traces have reached their time limit of {TIME_LIMIT} seconds",
+                                     is_excused=True)]
+        if not (packets.source and packets.destination):
+            return []
+        try:
+            exchanges = SetConnector(side, self.rules.outer_links).connect(packets,
+                                                                           packets.in_interface == NO_INTERFACE)
+            return [way for exchange in exchanges for way in self._by_presence(side, exchange)]
+        except NetfilterError as error:
+            return [unknown._replace(reason=one_line(error))]
+
+    def _by_presence(self, side: RuleSet, exchange: Exchange) -> Iterator[Way]:
+        """Yield the way of an exchange. Pods that the objects have here, but the routes do not, get their own."""
+        branch, surroundings = exchange.request.branch, self.rules.surroundings
+        gone: Ranges = ()
+        if surroundings.own_pods and translator(exchange) in ("", BY_SERVICE):
+            gone = subtract(intersect(intersect(branch.packets.destination, self._own_pods), surroundings.without_pods),
+                            union([side.local, self.rules.behind.get(ASSUMED_LINK, ())]))
+        for receivers in divided(branch.packets.destination, [gone]):
+            part = branch._replace(packets=branch.packets._replace(destination=receivers))
+            way = self._way(side, exchange._replace(request=End(exchange.request.verdict, part)))
+            if receivers == gone:
+                way = way._replace(fate=Fate.BLOCKED if way.fate == Fate.BLOCKED else Fate.ASTRAY, handover=None,
+                                   reason=f"the node has no pod at {side.address_text(gone[0])}", is_excused=True)
+            yield way
+
+    def _way(self, side: RuleSet, exchange: Exchange) -> Way:
         branch = exchange.request.branch
-        if not exchange.works:
-            return self._stop(connection, exchange)
-        if connection.needs_translation and not branch.original:
-            return Graded(Grade.FAILED, "no rule leads it to a pod")
-        reaches_itself = _receiver(rules, exchange) == connection.source
-        if branch.new_source and not reaches_itself and not intersect(branch.packets.source, rules.local):
-            return Graded(Grade.FAILED, f"replies go to {branch.new_source}, which the node does not have")
-        keeps_client = connection.client == OUTSIDE and branch.original and not branch.new_source
-        place = self.surroundings.place_of(branch.packets.destination)
-        if keeps_client and not exchange.request.is_local and place in (PodPlace.REMOTE, PodPlace.ABSENT):
-            return Graded(Grade.FAILED, f"it goes to {_receiver(rules, exchange)}, which is no pod of this node"
-                                        f"{_because(exchange, DNAT)}")
-        return Graded(Grade.MET)
+        entered = branch.with_original_source().entered
+        way = self._fate(side, exchange)._replace(sources=entered.source, destinations=entered.destination,
+                                                  translated_by=translator(exchange))
+        if exchange.request.verdict != ACCEPT:
+            return way
+        reply_links = self.rules.routing.stack.named(exchange.later[0].branch.packets.out_interface)
+        way = way._replace(receivers=self._sample(branch.packets.destination), is_masqueraded=bool(branch.new_source),
+                           source_reason=self._reasons[side].of_source(exchange),
+                           reply_link=next((link for link in reply_links if link in self.rules.outer_links), ""))
+        if exchange.request.is_local:
+            return way._replace(is_local=True, has_listener=self._has_listener(branch.packets))
+        route = branch.route or NO_ROUTE
+        if route.interfaces and route.interfaces[0] in self.rules.outer_links:
+            return self._leaving(side, branch, way)
+        return way
 
-    def _stop(self, connection: ExpectedConnection, exchange: Exchange) -> Graded:
-        step = exchange.deciding_step
-        if exchange.last.verdict == UNKNOWN:
-            return Graded(Grade.UNKNOWN, f"{place_of(step)} is not evaluated" if step.table else step.rule)
-        if connection.source in self._assumed_pods and _DISPATCH_CHAINS in step.chain:
-            return Graded(Grade.UNKNOWN, "the node has no such pod, so Felix has no rules for it")
-        packet = "a later packet" if exchange.later else "it"
-        return Graded(Grade.FAILED, f"{packet} {'ends at' if step.table else 'is dropped:'} {place_of(step)}")
+    def _fate(self, side: RuleSet, exchange: Exchange) -> Way:
+        packets = exchange.request.branch.packets
+        if self.rules.gaps and exchange.works:
+            return Way(Fate.UNKNOWN, self.rules.gaps[0])
+        is_assumed = interface_names(ASSUMED_LINK) in (packets.in_interface, packets.out_interface)
+        if is_assumed and not exchange.works and _DISPATCH_CHAINS in exchange.deciding_step.chain:
+            return Way(Fate.UNKNOWN, "the node has no such pod, so Felix has no rules for it")
+        return fate_of(exchange, self._reasons[side])
+
+    def _leaving(self, side: RuleSet, branch: Branch, way: Way) -> Way:
+        """Add what the next node needs to know."""
+        rules, packets, route = self.rules, branch.packets, branch.route or NO_ROUTE
+        nodes = tuple(map(self._layout.node_of, way.receivers))
+        own = rules.routing.own_address(route, packets.destination) or packets.source
+        handover = Handover(route.interfaces[0], side.address_text(own[0]), packets.destination_port[0], nodes,
+                            packets.source if branch.new_source else (), bool(route.gateway),
+                            tuple(self._detours(side, branch, route.interfaces[0])))
+        is_transit = only_interface(packets.in_interface) in rules.outer_links
+        way = way._replace(handover=handover, is_sent_back=is_transit and not branch.original)
+        if way.fate != Fate.PASSES:
+            return way
+        if branch.new_source and not intersect(packets.source, side.local):
+            return way._replace(fate=Fate.UNANSWERED,
+                                reason=f"replies go to {branch.new_source}, which the node does not have")
+        is_elsewhere = any(nodes) or rules.surroundings.place_of(packets.destination) != PodPlace.UNKNOWN
+        if is_transit and branch.original and not branch.new_source and is_elsewhere:
+            return way._replace(fate=Fate.UNANSWERED, reason=f"{way.translated_by} leads it to {way.receivers[0]}, "
+                                                             "which is no pod of this node")
+        return way
+
+    def _detours(self, side: RuleSet, request: Branch, link: str) -> Iterator[Way]:
+        """Other nodes answer a pod through the tunnel, and a node beside it, however the request has come."""
+        rules, packets = self.rules, request.packets
+        owners = [name for name in rules.uplinks if intersect(rules.subnets(name), packets.source)]
+        is_of_node = bool(owners)
+        if is_of_node != (link in rules.tunnels):
+            return
+        for other in owners or rules.tunnels:
+            turned = End(ACCEPT, request.restrict(OUT_INTERFACE, interface_names(other)))
+            for exchange in SetConnector(side, rules.outer_links).answer(turned, packets.in_interface == NO_INTERFACE):
+                yield self._fate(side, exchange)._replace(reply_link=other)
+
+    def _sample(self, receivers: Ranges) -> tuple[str, ...]:
+        """Return addresses that stand for some. Of many, these are the first and the last one of each node."""
+        text_of = self.rules.after.address_text
+        if only(receivers) is not None:
+            return (text_of(receivers[0]),)
+        known = list(members(self._hosts, receivers))
+        others = subtract(receivers, union(map(single, known)))
+        texts = list(map(text_of, known))
+        if len(texts) > _FEW_RECEIVERS:
+            ends = ({self._layout.node_of(text): text for text in order} for order in (reversed(texts), texts))
+            texts = sorted({text for by_node in ends for text in by_node.values()})
+        return (*texts, *map(text_of, others[::2][:_FEW_RECEIVERS]))
+
+    def _has_listener(self, packets: Packets) -> bool:
+        first = self.rules.after.address_text(packets.destination[0])
+        return any(listener.accepts(first) or intersect(network_ranges(listener.address), packets.destination)
+                   for listener in self._listeners if single(listener.port) == packets.destination_port
+                   and single(protocol_number(listener.protocol)) == packets.protocol)
 
 
-def _of_all_ways(exchanges: Sequence[Exchange], ways: Sequence[Graded]) -> Graded:
-    """Return the worst grade. It is unknown if it rests on a condition that cannot be evaluated."""
-    worst, best = max(ways), min(ways)
-    if best.grade == worst.grade or worst.grade == Grade.UNKNOWN:
-        return worst
-    conditions = [[assumption.text for assumption, _matches in exchange.request.branch.assumptions]
-                  for exchange, way in zip(exchanges, ways) if way.grade > Grade.UNKNOWN]
-    if all(conditions) and best.grade <= Grade.UNKNOWN:
-        return Graded(Grade.UNKNOWN, f"depending on `{conditions[0][0]}`, {worst.reason}")
-    return Graded(min(worst.grade, Grade.PARTLY_FAILED), f"sometimes {worst.reason}")
+def fate_of(exchange: Exchange, reasons: Reasons) -> Way:
+    """Return a way with only its fate, reason and condition."""
+    condition = next((f"`{assumption.text}`" for assumption, _holds in exchange.request.branch.assumptions), "")
+    if exchange.works:
+        return Way(Fate.PASSES, condition=condition)
+    fate = Fate.UNANSWERED if exchange.later else Fate.BLOCKED
+    return Way(Fate.UNKNOWN if exchange.last.verdict == UNKNOWN else fate, reasons.of_stop(exchange), condition)
 
 
-def _receiver(rules: RuleSet, exchange: Exchange) -> str:
-    return rules.address_text(exchange.request.branch.packets.destination[0])
+def _packets(source: Ranges, destination: Ranges, protocol: str, port: int) -> Packets:
+    return Packets(source, destination, single(protocol_number(protocol)), CLIENT_PORTS, single(port), state=NEW)
 
 
-def _because(exchange: Exchange, effect: str) -> str:
-    step = exchange.last_step(effect)
-    return f", by {place_of(step)}" if step else ""
-
-
-def _is_on_link(route: Route) -> bool:
-    return route.type == UNICAST and not route.gateway and not route.network.endswith("/0")
-
-
-def _after_preparation(network: Network, family: str, sysctls: Sequence[str], pods: Sequence[str]) -> Network:
-    """Return a network with the sysctls that a run switches on, and with a link for pods that have no route yet."""
-    values = {**network.sysctls, **dict.fromkeys(sysctls, "1")}
-    forwarding = "net.ipv4.conf.all.forwarding"
-    of_new_link = {**dict.fromkeys(network.links["lo"].sysctls, 0), "forwarding": int(values[forwarding] != "0")}
-    links = {**network.links, _ASSUMED_LINK: Link("veth", [], of_new_link, up=True, carrier=True)}
-    if values[forwarding] != network.sysctls[forwarding]:
-        links = {name: link._replace(sysctls={**link.sysctls, "forwarding": 1}) for name, link in links.items()}
-    routes = [Route(MAIN_TABLE, f"{pod}/{32 if family == IPV4 else 128}", UNICAST, 0, (_ASSUMED_LINK,)) for pod in pods]
-    return network._replace(links=links, sysctls=values, routes={family: [*routes, *network.routes[family]]})
+def _on(link: str, packets: Packets) -> Packets:
+    return packets._replace(in_interface=interface_names(link))

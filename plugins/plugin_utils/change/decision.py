@@ -8,6 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
+from ...module_utils.expectations.results import EXPECTED, from_json
 from ...module_utils.reconcile.result import LOCKOUTS
 from ..common.host_notes import HostNotes
 from ..common.report.groups import module_result
@@ -18,11 +19,13 @@ from .gate import Gate
 from .losses import ShownLosses
 from .modules import Demands, NodeModules, failure_of
 from .report.refusal import harm_texts, refusal, with_advice
-from .verdict import judge
+from .verdict import Verdict, judge
 from .window import Window
 
 #: The floating IPs that move between the hosts of this run, as the check of all nodes has found them.
 TAKEN_OVER = HostNotes("taken-over")
+#: The ``NodePaths`` of each host in that check.
+JUDGED_PATHS = HostNotes("judged-paths")
 
 
 class NodePlan(NamedTuple):
@@ -36,6 +39,11 @@ class NodePlan(NamedTuple):
     def changes_rules(self) -> bool:
         """Whether a module changes rules or sets, and not only its last-applied configuration."""
         return any(result.get("plan_sha256") for result in self.results.values())
+
+    @property
+    def paths(self) -> str:
+        """The text of the node's ``NodePaths``; empty without expectations."""
+        return str((self.outlook or {}).get(EXPECTED, ""))
 
     def recorded(self, gate: Gate) -> dict[str, dict[str, Any]]:
         """Return the results as a report needs them. One from an earlier role keeps its own gate."""
@@ -76,7 +84,7 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
         return plan, _refused(problem)
     has_gate = window.compares_losses or modules.needs_verdict
     is_gate = has_gate and plan.changes_rules
-    if needs_outlook or is_gate or (is_summarised and (plan.changes_rules or modules.expectations)):
+    if needs_outlook or is_gate or (is_summarised and (plan.changes_rules or modules.traces_paths)):
         plan = plan._replace(outlook=modules.outlook(plan.results, is_gate))
     if not (plan.changes_rules and window.compares_losses):
         return plan, None
@@ -90,13 +98,20 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
     plan, failure = check_node(modules, window)
     locks_out = any(result.get(LOCKOUTS) for result in plan.results.values())
     if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses or locks_out):
-        evidence = plan.evidence(modules.gate, window.shown_losses(modules.host))
-        verdict = judge({modules.host: evidence}, taken_over=TAKEN_OVER.all())
+        verdict = _judge_alone(modules.host, plan, plan.evidence(modules.gate, window.shown_losses(modules.host)))
         if verdict.refused:
             failure = _refused(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
     if not failure:
         modules.record.approved = modules.record.judged
     return plan, failure
+
+
+def _judge_alone(host: str, plan: NodePlan, evidence: HostEvidence) -> Verdict:
+    """Return the verdict about one host. Its paths are joined with those of the others again if they have changed."""
+    if plan.paths == JUDGED_PATHS.get(host):
+        return judge({host: evidence._replace(paths=None)}, taken_over=TAKEN_OVER.all())
+    others = {other: from_json(text) for other, text in JUDGED_PATHS.all().items() if other != host}
+    return judge({host: evidence}, taken_over=TAKEN_OVER.all(), other_paths=others)
 
 
 def _refused(problem: str) -> dict[str, Any] | None:

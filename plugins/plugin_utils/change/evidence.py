@@ -9,7 +9,7 @@ import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ...module_utils.expectations.results import EXPECTED, ExpectationResult
+from ...module_utils.expectations.results import EXPECTED, NodePaths, from_json
 from ...module_utils.felix.address_names import FLOATING_IPS
 from ..common.report.groups import ModuleResult
 from ..common.report.results import error_of
@@ -56,7 +56,8 @@ class HostEvidence(NamedTuple):
     shown: ShownLosses | None = None
     #: The new values of the options that select the addresses of node ports; empty if none is known to change.
     node_port_options: str = ""
-    expectations: Sequence[ExpectationResult] = ()
+    #: Its part in the connections of expectations.
+    paths: NodePaths | None = None
     is_retired: bool = False
     #: See ``ModuleResult.lockouts``.
     lockouts: Mapping[str, str] = {}
@@ -80,8 +81,9 @@ class HostEvidence(NamedTuple):
         entries = Outlook(*(outlook[name] for name in Outlook._fields)) if "after" in outlook else None
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
+        paths = from_json(outlook[EXPECTED]) if EXPECTED in outlook else None
         return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options,
-                   list(_expectations(outlook, traffic)), is_retired(modules), _lockouts(modules))
+                   paths, is_retired(modules), _lockouts(modules))
 
 
 def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:
@@ -92,15 +94,6 @@ def is_retired(modules: Sequence[ModuleResult]) -> bool:
     """Return whether a run removes the rules of a node's Services, and those of all other modules that it has."""
     return all(module.removes_all for module in modules) and any(
         module.name == "kube_nat_chains" and module.plan_sha256 for module in modules)
-
-
-def _expectations(outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[ExpectationResult]:
-    """Yield the results of the node. Only the losses show whether it still has the rules of a missing Service."""
-    losing = {change.service_name for change in traffic.known_changes if change.is_loss}
-    has_gaps = bool(traffic.unfinished or traffic.unlisted_losses)
-    for result in map(ExpectationResult._make, outlook.get(EXPECTED, ())):
-        is_removed = result.missing_service and (result.missing_service in losing or has_gaps)
-        yield result._replace(is_broken=True) if is_removed else result
 
 
 def _gaps(modules: Sequence[ModuleResult], outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[str]:

@@ -21,7 +21,7 @@ from ...module_utils.messages import printable
 from ...module_utils.netfilter.model import FAMILIES
 from ..common.cluster.host_nodes import node_candidates
 from ..common.cluster.reduce import ReducedFile
-from ..common.expect_variables import is_selected
+from ..common.expect_variables import requested_entry
 from ..common.node.rule_request import reduced_cluster
 from ..common.settings import Variables
 from .exported_pods import ExportedPods, pool_networks_in
@@ -74,19 +74,24 @@ class HostExport:
         pools = self._pods.pools if options.get("pools") is None else pool_networks_in(options["pools"])
         return list(self._pods.outside_of_pools(node, pools, check_type_list(options.get("families") or [*FAMILIES])))
 
-    def request(self, expectations: Sequence[Expectation], sent: Mapping[str, _Options],
-                prepares: bool) -> ExpectationRequest:
-        """Return what the node needs. ``sent``: the arguments of each module. ``prepares``: the run sets sysctls."""
+    def request(self, own: Sequence[Expectation], others: Sequence[Expectation], sent: Mapping[str, _Options],
+                prepares: bool, has_all_modules: bool) -> dict[str, Any]:
+        """Return what the node needs for its own entries, and for those of other hosts.
+
+        ``sent``: the arguments of each module. ``prepares``: the run sets sysctls.
+        """
         module = next((name for name, options in sent.items() if options.get("cluster") or "services" in options),
                       next(iter(sent)))
         names = self._node_names(sent[module])
-        selectors = [*names, *self._variables.raw.get("group_names", ())]
+        groups = self._variables.raw.get("groups", {})
         sysctls = [name for variable, of_variable in _SYSCTLS.items() for name in of_variable
                    if prepares and self._variables.is_on(variable, True)]
-        return ExpectationRequest(
-            [(tuple(entry), is_selected(entry, selectors)) for entry in expectations], names, module, sent[module],
-            *self._needed_pods(expectations, names), self._pods.are_all, sysctls,
-            is_retired=all(options.get("state") == "absent" for options in sent.values()))
+        pods, named_pods = self._needed_pods([*own, *others], names)
+        request = ExpectationRequest(
+            [requested_entry(entry, names, groups) for entry in own], names, pods, named_pods,
+            has_all_pods=self._pods.are_all, sysctls=sysctls, has_all_modules=has_all_modules,
+            is_retired=all(options.get("state") == "absent" for options in sent.values()), of_other_hosts=others)
+        return request.as_argument(module, sent[module])
 
     def _needed_pods(self, expectations: Sequence[Expectation],
                      nodes: Sequence[str]) -> tuple[dict[str, str], dict[str, Sequence[str]]]:

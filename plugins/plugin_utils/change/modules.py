@@ -15,7 +15,7 @@ from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.expectations.expectation import Expectation
-from ...module_utils.expectations.results import EXPECTED, ExpectationResult, Grade
+from ...module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
 from ...module_utils.reconcile.result import CAUSES, edits_in
 from ..common.expect_variables import read_expectations
 from ..common.inner_action import load_action
@@ -26,6 +26,7 @@ from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_
 from ..common.written import note_result
 from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
 from .connection import server_of
+from .expected.play_entries import entries_of_play
 from .floating_ips import places_by_objects
 from .gate import Gate
 from .host_export import HostExport
@@ -102,10 +103,22 @@ class NodeModules:
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
 
+    @cached_property
+    def other_expectations(self) -> list[Expectation]:
+        """The entries that only other hosts of the play have. A change of this host can break them."""
+        if self.variables.raw.get("fleet_removes"):
+            return []
+        return [entry for entry in entries_of_play(self.action, self.variables) if entry not in self.expectations]
+
+    @property
+    def traces_paths(self) -> bool:
+        """Whether the host can have a part in an expectation."""
+        return bool(self.expectations or self.other_expectations)
+
     @property
     def needs_verdict(self) -> bool:
         """Whether the variables ask for a verdict. Only a verdict can accept that Ansible is locked out."""
-        return bool(self.expectations or self.gate.refused or self.gate.accepted)
+        return bool(self.traces_paths or self.gate.refused or self.gate.accepted)
 
     @cached_property
     def _export(self) -> HostExport:
@@ -120,12 +133,11 @@ class NodeModules:
             return None
         return {"compares_all": self.needs_verdict, "expectations": self._expectation_request(sent)}
 
-    def _expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> list[Any] | None:
-        if not self.expectations or not sent:
+    def _expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
+        if not self.traces_paths or not sent:
             return None
         prepares = self._is_whole() and needs_prerequisites(self.variables)
-        request = self._export.request(self.expectations, sent, prepares)
-        return list(request._replace(has_all_modules=self._is_whole()))
+        return self._export.request(self.expectations, self.other_expectations, sent, prepares, self._is_whole())
 
     def _with_contradictions(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:
         warnings = [] if result.get("failed") else self._export.warnings(module, options.values)
@@ -190,15 +202,15 @@ class NodeModules:
         """
         changing = [name for name, result in results.items() if result.get("plan_sha256")]
         compares_all = is_gate and (len(changing) > 1 or bool(node_traffic(results, None).unfinished))
-        if not (compares_all or self.expectations) and results.keys() <= {KUBE_PROXY}:
+        if not (compares_all or self.traces_paths) and results.keys() <= {KUBE_PROXY}:
             return None
         outlook: dict[str, Any] = {}
         if not any(arguments.get("saves") for arguments in self.sent.values()):
             outlook = self._read_outlook(results, compares_all)
-        if self.expectations and EXPECTED not in outlook:
-            reason = error_of(outlook) or "saved rules cannot show it"
-            outlook[EXPECTED] = [[*ExpectationResult(entry.text, entry.subject, int(Grade.UNKNOWN), bool(changing),
-                                                     reason=reason)] for entry in self.expectations]
+        if self.traces_paths and EXPECTED not in outlook:
+            problem = EntryProblem(error_of(outlook) or "saved rules cannot show it", False, is_broken=bool(changing))
+            outlook[EXPECTED] = as_json(NodePaths([EntryPaths(entry, problems=[problem])
+                                                   for entry in (*self.expectations, *self.other_expectations)]))
         return outlook or None
 
     def _read_outlook(self, results: Mapping[str, Mapping[str, Any]], compares_all: bool) -> dict[str, Any]:

@@ -12,7 +12,7 @@ from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
-from ...module_utils.expectations.results import EXPECTED
+from ...module_utils.expectations.results import EXPECTED, as_json, from_json
 from ..common.report.groups import module_result
 from ..common.report.results import ACCEPTED, REFUSED_EFFECTS
 from .losses import ShownLosses
@@ -174,6 +174,13 @@ def _joined_gate(earlier: Mapping[str, Any], later: Mapping[str, Any]) -> dict[s
 def _joined_outlook(earlier: Mapping[str, Any], later: Mapping[str, Any]) -> Mapping[str, Any]:
     if not later or EXPECTED not in earlier:
         return later or earlier
-    checked = {result[0] for result in later.get(EXPECTED, ())}
-    kept = [result for result in earlier[EXPECTED] if result[0] not in checked]
-    return {**later, EXPECTED: [*kept, *later.get(EXPECTED, ())]}
+    if EXPECTED not in later:
+        return {**later, EXPECTED: earlier[EXPECTED]}
+    old, new = from_json(earlier[EXPECTED]), from_json(later[EXPECTED])
+    entries = {entry.expectation: entry for entry in (*old.entries, *new.entries)}
+    links = {(link.family, link.name): link for link in (*old.links, *new.links)}
+    # Of two arrivals at one address, the later one counts.
+    joined = new._replace(entries=list(entries.values()), links=list(links.values()),
+                          arrivals=[*old.arrivals, *new.arrivals],
+                          is_first_write=old.is_first_write or new.is_first_write)
+    return {**later, EXPECTED: as_json(joined)}

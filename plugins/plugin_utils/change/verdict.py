@@ -14,12 +14,14 @@ from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import NamedTuple
 
-from ...module_utils.expectations.results import ExpectationResult, Grade
+from ...module_utils.expectations.results import NodePaths
 from ...module_utils.text_enum import TextEnum
 from ...module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ..common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups
 from .evidence import HostEvidence
+from .expected.grades import Grade
+from .expected.outcomes import ExpectationResult, judge_expectations
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
 from .proposal.remarks import Remark, RemarkLevel, Remarks
 
@@ -113,6 +115,7 @@ class Verdict:
     #: The names that accept what is refused, and no other loss. An extra variable replaces the names that are
     #: accepted now, so these cover the accepted losses, too.
     exact_names: Sequence[str] = ()
+    expectations: Sequence[ExpectationResult] = ()
 
     @property
     def risk(self) -> Risk:
@@ -152,20 +155,36 @@ class Verdict:
 
 
 def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remarks: Remarks | None = None,
-          taken_over: Collection[str] = ()) -> Verdict:
+          taken_over: Collection[str] = (), other_paths: Mapping[str, NodePaths] | None = None) -> Verdict:
     """Return the verdict. ``failed``: the hosts without evidence. ``remarks``: those of a preview.
 
-    ``taken_over``: that of an earlier verdict about all hosts, if these are only some of them.
+    ``taken_over`` and ``other_paths``: those of an earlier verdict about all hosts, if these are only some of them.
     """
     floating_ips = fleet_floating_ips(hosts, failed)
     moved = frozenset([*taken_over, *(floating.address for floating in floating_ips if floating.is_taken_over)])
+    expectations = _expectations(hosts, other_paths or {}, moved)
     harms = [*(harm._replace(hosts=(host,)) for host, evidence in hosts.items() for harm in _of_host(evidence, moved)),
+             *_of_expectations(expectations),
              *(harm for floating in floating_ips for harm in _of_floating_ip(floating)),
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
     ruled, used = _ruled(harms, hosts)
     return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
-                   _exact_names(ruled, hosts))
+                   _exact_names(ruled, hosts), expectations)
+
+
+def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths],
+                  moved: Collection[str]) -> list[ExpectationResult]:
+    paths = {host: evidence.paths for host, evidence in hosts.items() if evidence.paths}
+    return [result for result in judge_expectations({**other_paths, **paths}, moved) if result.host in hosts]
+
+
+def _of_expectations(results: Iterable[ExpectationResult]) -> Iterator[Harm]:
+    for result in results:
+        if result.is_broken:
+            risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
+            yield Harm(risk, result.subject, (), f"{result.text}: {result.scope}", hosts=(result.host,),
+                       broken=result._replace(host="", client=""))
 
 
 def _unused_entries(hosts: Mapping[str, HostEvidence], used: Collection[str]) -> dict[str, list[str]]:
@@ -185,10 +204,6 @@ def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
                 lost[subject].append(change)
     yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
     yield from (Harm(Risk.LOSS, subject, (), reason) for subject, reason in evidence.lockouts.items())
-    for result in evidence.expectations:
-        if result.is_broken and result.released_address not in moved:
-            risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
-            yield Harm(risk, result.subject, (), f"{result.text}: {result.label} grade {result.grade}", broken=result)
     # A gap can hide any effect of any subject.
     yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):

@@ -5,10 +5,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from ...module_utils.expectations.expectation import Expectation, read_expectation
+from ...module_utils.expectations.results import RequestedEntry
 from ...module_utils.messages import short_repr
 from .entry_lists import EXPECT, parts_of
 
@@ -34,6 +35,12 @@ def read_expectations(names: Iterable[str], read: Callable[[str], Any]) -> list[
     return list(dict.fromkeys(expectations))
 
 
-def is_selected(expectation: Expectation, names: Iterable[str]) -> bool:
-    """Return whether the key ``via`` lets an entry apply to a host. ``names``: its own, and those of its groups."""
-    return not expectation.via or not {"all", *names}.isdisjoint(expectation.via)
+def requested_entry(expectation: Expectation, names: Sequence[str],
+                    groups: Mapping[str, Sequence[str]]) -> RequestedEntry:
+    """Return an entry with the meaning of its key ``via`` for one host. ``names``: what that host is called."""
+    if not expectation.via:
+        return RequestedEntry(expectation)
+    known = {*names, *groups, *groups.get("all", ())}
+    selected = {str(host) for name in expectation.via if name in known for host in groups.get(name, [name])}
+    return RequestedEntry(expectation, not {*selected, *expectation.via}.isdisjoint(names),
+                          sorted(selected.difference(names)), [name for name in expectation.via if name not in known])

@@ -1,135 +1,119 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""For random variables and expectations, the answer of a review equals that of real packets.
+"""For random networks, firewalls and edits, a review says of each expectation what real packets do before and after.
 
-A trace ends at its node. So only node1 has rules, and all other hosts have routes to the pods.
+To run one round: ``FUZZ_EXAMPLES=1 pytest THIS_FILE -k round07``.
 """
 
 from __future__ import annotations
 
-import json
+import functools
 import random
-import subprocess
-import sys
 from collections import Counter
 from contextlib import ExitStack
+from typing import NamedTuple
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import Grade
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, kube_nat_chains
 from fuzz.budget import sample_size
-from support.fleet import TOP
-from support.planning import ForkedModules
-from support.random_windows import FLOATING_IPS, SERVICES, Inventory
-from support.window_network import CLIENT, DISTANT, FAR, NEIGHBOUR, NODES, PODS, WindowNetwork, version_of
+from support.fleet import Fleet
+from support.path_network import KINDS, PathNetwork
+from support.path_oracle import Expected
+from support.path_site import Site
 
-PACKETS = TOP / "playbooks/molecule/containers/files/packets.py"
-SERVERS = [f"{addresses[version]} {port}" for version in (4, 6) for port in (80, 8080)
-           for addresses in (FAR, DISTANT, NEIGHBOUR, *(addresses for _node, addresses in PODS.values()))]
-OWN_PODS = {pod: addresses for pod, (name, addresses) in PODS.items() if name == "node1"}
-FIREWALLS = ["", "", "udp dport 8080 drop", f"ip6 saddr {CLIENT[6]} reject", f"ip saddr {FAR[4]} tcp sport 80 drop"]
+pytestmark = [pytest.mark.slow, pytest.mark.ci, pytest.mark.seeded]
+ROUNDS = range(sample_size(3, 30))
 
 
-def start_network(stack):
-    network = WindowNetwork(stack, listens=False)
-    for name in ("outside", "neighbour", *PODS):
-        host = network.hosts[name]
-        server = stack.enter_context(subprocess.Popen(["ip", "netns", "exec", host.name, sys.executable, PACKETS,
-                                                       "stand-in", "80"]))
-        stack.callback(server.kill)
-        host.exec("timeout", "60", "sh", "-c", "until ss -Hltn | grep -q :8080; do sleep 0.1; done")
-    network.route({address: name for name, addresses in PODS.values() for address in addresses.values()})
-    network.route(dict.fromkeys([*FLOATING_IPS, *Inventory().routes()], "node1"))
-    return network
+class Round(NamedTuple):
+    setting: str
+    is_refused: bool
+    #: By the name of each entry: its state in the review, the right states, and its packets.
+    said: dict
+    right: dict
+    details: dict
 
 
-def options_of(inventory, kind):
-    """Return the options of node1, where each port of a Service also takes UDP."""
-    options = inventory.options("node1")
-    proxy = options["kube_nat_chains"]
-    for part in (*(item["spec"] for item in proxy["services"]), *proxy["endpoint_slices"]):
-        part["ports"].append({**part["ports"][0], "name": "udp", "protocol": "UDP"})
-    return {name: {**values, "state_dir": "/nonexistent", "mode" if values is proxy else "dataplane": kind}
-            for name, values in options.items()}
+def write_rules(fleet, site, mode):
+    proxy = {"mode": mode, "cluster": str(fleet.folder / "cluster.json"), "remote_src": True, **site.proxy_options()}
+    for name, host in fleet.nodes.items():
+        for module, options in ((kube_nat_chains, proxy), (calico_masq, {"dataplane": mode, "pools": site.pools()}),
+                                (floating_ip, {"dataplane": mode, "mappings": site.mappings(name)})):
+            result = host.module(module=module, node_name=name, state_dir=str(fleet.state_dir(name)),
+                                 families=["ipv4", "ipv6"], **options)
+            assert not result.get("failed"), result["msg"]
 
 
-def draw(chance, inventory):
-    """Return an entry, and the host, source and destination of each of its connections."""
-    version, protocol = chance.choice([4, 6]), chance.choice(["tcp", "udp"])
-    stranger = chance.choice([CLIENT, DISTANT])[version]
-    source, clients = chance.choice([
-        ("pods", [(pod, addresses[version]) for pod, addresses in OWN_PODS.items()]),
-        ("nodes", [("node1", NODES["node1"][version])]), (stranger, [("outside", stranger)])])
-    entry = {"from": source, "via": "node1", "family": f"ipv{version}"}
-    item = inventory.objects(chance.choice(SERVICES))[0]
-    if chance.random() < 0.6:
-        entry["to"] = f"default/{item['metadata']['name']}:{item['spec']['ports'][0]['port']}/{protocol}"
-        entry["frontend"], targets = chance.choice(frontends(item, version)[source == stranger:])
-    else:
-        hosts = FLOATING_IPS if source == stranger else [*FAR.values(), *NEIGHBOUR.values(), *DISTANT.values()]
-        address = chance.choice([address for address in hosts if version_of(address) == version])
-        entry["to"], targets = f"[{address}]:80/{protocol}", [(address, 80)]
-    demands = [{}, {"works": False}]
-    if source == stranger:
-        demands.append({"reaches": chance.choice(list(OWN_PODS.values()))[version]})
-    if source == stranger or (source == "pods" and "frontend" not in entry):
-        demands += [{"masqueraded": True}, {"masqueraded": False}]
-    return entry | chance.choice(demands), [(*client, f"{protocol} {address} {port}") for client in clients
-                                            for address, port in targets if version_of(address) == version]
+def review(fleet, site, mode, entries):
+    """Return whether the role refuses the run, and the state of each entry."""
+    fleet.set_variables(
+        node_expect=entries, node_cluster="cluster.json", node_name="{{ inventory_hostname }}", node_calico_nat=True,
+        node_families=["ipv4", "ipv6"], node_prerequisites=False, node_persistence=False, kube_nat_mode=mode,
+        calico_nat_dataplane=mode, calico_nat_host_ips=False, calico_nat_masq_pools=site.pools(),
+        mappings={name: site.mappings(name) for name in fleet.nodes}, nodenet_dir="reports",
+        calico_nat_floating_ip_mappings="{{ mappings[inventory_hostname] }}",
+        **{f"kube_nat_{option}": value for option, value in site.proxy_options().items()})
+    run = fleet.role("node", "--check")
+    assert (fleet.folder / "reports/review.json").exists(), run.text[-6000:]
+    plan = fleet.read("reports/review.json")
+    assert not plan["failed"], run.text[-6000:]
+    return run.code != 0, {entry["name"].removeprefix("expect:"): entry["state"] for entry in plan["expectations"]}
 
 
-def frontends(item, version):
-    spec, port = item["spec"], item["spec"]["ports"][0]
-    ingress = item.get("status", {}).get("loadBalancer", {}).get("ingress", ())
-    has_node_port = "nodePort" in port and f"IPv{version}" in spec["ipFamilies"]
-    return [("cluster_ip", [(address, port["port"]) for address in spec["clusterIPs"]]),
-            ("node_port", [(NODES["node1"][version], port["nodePort"])] if has_node_port else []),
-            ("load_balancer", [(entry["ip"], port["port"]) for entry in ingress if entry["ipMode"] == "VIP"])]
+def packets(network, drawn, side):
+    return network.send({probe: count for one in drawn.values() for probe, count in one.tries(side).items()})
 
 
-def really_met(network, drawn, predicted):
-    """Return whether each entry holds. A prediction only gives a reply more time on a slow machine."""
-    network.hosts["node1"].exec("conntrack", "--flush")
-    checks = []
-    for name, (entry, connections) in drawn.items():
-        works = entry.get("works", True)
-        expected = {"replies_from": [server for server in SERVERS if server.startswith(entry.get("reaches", ""))],
-                    "some_servers": True} if works else {"no_reply_from": SERVERS}
-        checks += [{**entry, **expected, "name": name, "from": f"/{network.hosts[host].name}", "source": source,
-                    "to": to, "timeout": 10 if predicted[name] == works else 1} for host, source, to in connections]
-    results = json.loads(subprocess.check_output([sys.executable, PACKETS, "results"], text=True,
-                                                 input=json.dumps(checks)))
-    failed = {check["name"] for check, (is_ok, _text) in zip(checks, results, strict=True) if not is_ok}
-    return {name: bool(connections) and name not in failed for name, (_entry, connections) in drawn.items()}
+def describe(expected, before, after):
+    return "\n    ".join(map(str, [expected.entry, *expected.services, *(
+        f"{tuple(probe)}: {before[probe]} -> {after[probe]}" for probe in expected.tries(0))]))
 
 
-@pytest.mark.slow
-@pytest.mark.seeded
-@pytest.mark.parametrize("kind", ["iptables", "nftables"])
-@pytest.mark.parametrize("seed", range(sample_size(1, 8)))
-def test_the_review_says_what_packets_do(kind, seed):
-    chance, inventory, answers = random.Random(f"{kind} {seed}"), Inventory(), Counter()
+def play(folders, number):
+    chance, mode = random.Random(number), ("iptables", "nftables")[number % 2]
+    old = Site.draw(chance)
+    # In some rounds only pods fail, which must not stop the run.
+    new = old.without_ready_pods(0) if number % 5 == 2 else old.edited(chance)
     with ExitStack() as stack:
-        network = start_network(stack)
-        host = network.hosts["node1"]
-        for _round in range(3):
-            edits = [inventory.edit(chance) for _edit in range(5)]
-            host.exec("nft", "-f", "-", text="add table inet site\ndelete table inet site\ntable inet site { chain f "
-                      f"{{ type filter hook forward priority 10; {chance.choice(FIREWALLS)}\n}}\n}}\n")
-            drawn = {f"e{number}": draw(chance, inventory) for number in range(50)}
-            modules = ForkedModules(host, options_of(inventory, kind),
-                                    [{**entry, "name": name} for name, (entry, _connections) in drawn.items()])
-            checked = modules.results(check=True)
-            results = NodePlan(checked, modules.outlook(checked)).evidence(Gate()).expectations
-            grades = {name: {result.grade for result in results if result.subject == f"expect:{name}"} - {None}
-                      for name in drawn}
-            predicted = {name: own == {Grade.MET} for name, own in grades.items()}
-            modules.results(check=False)
-            real = really_met(network, drawn, predicted)
-            wrong = [(drawn[name][0], [result[2:6] for result in results if result.subject == f"expect:{name}"])
-                     for name in drawn if predicted[name] != real[name] or Grade.UNKNOWN in grades[name]]
-            assert not wrong, f"{edits}: {wrong}"
-            answers.update(real.values())
-    assert min(answers[True], answers[False]) > 20
+        network = PathNetwork(stack, KINDS[number % len(KINDS)], chance)
+        drawn = {f"e{index}": Expected(chance, network, (old, new)) for index in range(40)}
+        fleet = Fleet(folders.mktemp(f"round{number}-"), network.nodes)
+        fleet.write("cluster.json", old.export(network))
+        write_rules(fleet, old, mode)
+        before = packets(network, drawn, 0)
+        fleet.write("cluster.json", new.export(network))
+        with network.listening():
+            is_refused, said = review(fleet, new, mode, [{**one.entry, "name": name} for name, one in drawn.items()])
+        write_rules(fleet, new, mode)
+        after = packets(network, drawn, 1)
+    return Round(f"{mode}, {network}\nbefore: {old}\nafter: {new}\nreview: {fleet.folder}/reports", is_refused, said,
+                 {name: one.states(before, after) for name, one in drawn.items()},
+                 {name: describe(one, before, after) for name, one in drawn.items()})
+
+
+@pytest.fixture(scope="module")
+def play_round(tmp_path_factory):
+    return functools.cache(functools.partial(play, tmp_path_factory))
+
+
+@pytest.mark.parametrize("number", ROUNDS, ids="round{:02}".format)
+def test_the_review_says_what_packets_do(number, play_round):
+    played = play_round(number)
+    wrong = [f"{name} is {' or '.join(sorted(right))}, but the review says {played.said[name]}: {played.details[name]}"
+             for name, right in played.right.items() if played.said[name] not in {*right, "unknown"}]
+    if played.is_refused != ("broken" in played.said.values() or {"broken"} in played.right.values()):
+        wrong.append(f"the run is wrongly {'refused' if played.is_refused else 'allowed'}")
+    if wrong:
+        pytest.fail("\n".join([played.setting, *wrong]), pytrace=False)
+
+
+def test_the_sample_has_each_state_and_few_are_unknown(play_round):
+    rounds = [play_round(number) for number in ROUNDS]
+    counts = Counter(" or ".join(sorted(right)) for played in rounds for right in played.right.values())
+    certain = [counts[state] for state in ("met", "broken", "unmet")]
+    assert min(certain) >= len(rounds) and sum(certain) >= 0.9 * counts.total(), counts
+    assert {{"broken"} in played.right.values() for played in rounds} == {True, False}
+    unknown = [f"round {number}, {name}: {played.details[name]}" for number, played in enumerate(rounds)
+               for name, state in played.said.items() if state == "unknown"]
+    assert len(unknown) <= 0.05 * counts.total(), "\n".join(unknown)

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from contextlib import ExitStack
 from itertools import count
 from xml.etree import ElementTree
@@ -86,15 +87,15 @@ def reviews(tmp_path_factory):
 @pytest.mark.parametrize(("changes", "broken", "text"), [
     ({}, "", "5 expectations: 5 met"),
     ({"cidrs": ["10.96.0.0/12"], "endpoint_slices": [endpoint_slice("10.244.2.6", service_name="api")]}, "", "5 met"),
-    ({"pools": POOLS[:1]}, "internet", "IPv6 outside 443/tcp: no rule masquerades it"),
-    ({"pools": [*POOLS, {"cidr": "10.50.0.0/16", "masquerade": False}]}, "database", "no rule masquerades it"),
-    ({"cidrs": ["10.50.0.0/24"]}, "database", "in chain cali-cidr-block"),
-    ({"cidrs": ["198.51.100.0/24"]}, "partner", "in chain cali-cidr-block"),
+    ({"pools": POOLS[:1]}, "internet", "IPv6 outside 443/tcp: not masqueraded: fd00:244:1::5 is in no pool"),
+    ({"pools": [*POOLS, {"cidr": "10.50.0.0/16", "masquerade": False}]}, "database", "in the pool 10.50.0.0/16"),
+    ({"cidrs": ["10.50.0.0/24"]}, "database", "from 10.244.1.5: dropped by the blocked range 10.50.0.0/24"),
+    ({"cidrs": ["198.51.100.0/24"]}, "partner", "the reply is dropped by the blocked range 198.51.100.0/24"),
     ({"mappings": []}, "mail", "no rule leads it to a pod"),
-    ({"mappings": [{**MAIL, "internal": "10.244.1.5"}]}, "mail", "it reaches 10.244.1.5, by the rule"),
+    ({"mappings": [{**MAIL, "internal": "10.244.1.5"}]}, "mail", "the floating IP leads it to 10.244.1.5"),
     ({"nodeport_addresses": ["192.0.3.0/24"]}, "partner", "this node has no address in 192.0.3.0/24"),
     ({"services": [service("api", ports=PORTS, lb=["203.0.113.10"])]}, "stranger", "it gets through"),
-    ({"endpoint_slices": []}, "partner", "has no endpoints")])
+    ({"endpoint_slices": []}, "partner", "has no ready endpoints")])
 @pytest.mark.guarantee(11)
 @pytest.mark.sampled(every=6)
 def test_a_mistake_breaks_its_expectation(reviews, changes, broken, text):
@@ -187,6 +188,7 @@ def test_a_new_node_is_judged_with_its_next_pods_and_sysctls_and_the_export_warn
         site.fleet.write("cluster.json", export)
         host = site.fleet.nodes["node1"]
         host.module(state="absent")
+        shutil.rmtree(site.fleet.state_dir("node1"))
         host.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
         site.set(node_calico_nat=True, calico_nat_masq_pools=POOLS, calico_nat_floating_ip_mappings=[MAIL],
                  calico_nat_service_loop_block_cidrs=[], node_prerequisites=True, kube_nat_detect_local={"cidrs": []},
@@ -195,4 +197,4 @@ def test_a_new_node_is_judged_with_its_next_pods_and_sysctls_and_the_export_warn
             "the pods at fd00:245:5::/64 are in no pool", "which is a pod of node2", "balancer of default/api only",
             "it applies to none of the hosts that were read")
         [harm] = [harm for harm in site.fleet.read(site.plan)["verdict"]["harms"] if harm["ruling"] == "refused"]
-        assert "IPv6 outside 443/tcp: no rule masquerades it" in json.dumps(harm)
+        assert "IPv6 outside 443/tcp: not masqueraded: fd00:245:5:" in json.dumps(harm)

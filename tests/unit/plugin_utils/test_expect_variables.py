@@ -16,8 +16,8 @@ ENTRY = {"from": "pods", "to": "shop/web"}
 
 
 @pytest.mark.parametrize(("changes", "message"), [
-    ({"from": "10.0.0.0/8"}, ".from: '10.0.0.0/8' is not"), ({"from": "10.0.0.256"}, ".from: '10.0.0.256' is not"),
-    ({"to": "10.0.0.1"}, ".to: '10.0.0.1' is not"), ({"to": "10.0.0.1:0"}, ".to:"), ({"to": "a.example:80"}, ".to:"),
+    ({"from": "10.0.0.0/33"}, ".from: '10.0.0.0/33' is not"), ({"from": "10.0.0.256"}, ".from: '10.0.0.256' is not"),
+    ({"to": "10.0.0.1"}, ".to: '10.0.0.1' is not"), ({"to": "10.0.0.1:0"}, ".to:"), ({"to": "node1"}, ".to:"),
     ({"to": "fd00::1:80"}, ".to:"), ({"to": None}, ".to:"), ({"works": None}, ".works:"), ({"via": []}, ".via:"),
     ({"masquerade": True}, ": 'masquerade' is not one of the keys"), ({"name": "{{ x }}"}, ".name:"),
     ({"works": False, "reaches": "a/b"}, ": pods to shop/web, reaches: a/b, works: false: a connection that must not"),

@@ -8,10 +8,13 @@ from __future__ import annotations
 import time
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import Expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import (
     EXPECTED,
-    ExpectationResult,
-    Grade,
+    EntryPaths,
+    EntryProblem,
+    NodePaths,
+    as_json,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
@@ -48,10 +51,11 @@ def test_two_uses_are_refused_if_one_is_and_count_a_loss_once(first, second):
         "changes": 1, "losses": 1, "changed_hosts": 1, "failed_hosts": 0}
 
 
-def test_a_later_use_drops_no_broken_expectation():
-    broken = ExpectationResult("web", "expect:web", int(Grade.UNKNOWN), True)
-    [review] = review_uses([use(node1=record(outlook={EXPECTED: [list(broken)]})),
-                            use(node1=record(outlook={"changed": False}))])
+@pytest.mark.parametrize("later", [{"changed": False}, {EXPECTED: as_json(NodePaths([]))}])
+def test_a_later_use_drops_no_broken_expectation(later):
+    broken = EntryPaths(Expectation("pods", "shop/web"), problems=[EntryProblem("no trace", False, is_broken=True)])
+    [review] = review_uses([use(node1=record(outlook={EXPECTED: as_json(NodePaths([broken]))})),
+                            use(node1=record(outlook=later))])
     assert review.is_refused and [entry.state for entry in review.fleet.expectations] == ["broken"]
 
 

@@ -15,8 +15,9 @@ from ...netfilter.kernel.routes import Route
 from ...node_state.parts.network import NETWORK
 from ...trace.evaluate.connection import Exchange
 from ...trace.evaluate.path import NodePath
+from ...trace.evaluate.tunnel_packets import arriving_packets
 from ...trace.model.packets import ESTABLISHED, Branch, Packets
-from ...trace.model.ranges import Ranges, contains, interface_names, single, union
+from ...trace.model.ranges import Ranges, contains, single, union
 from ...trace.model.routing import UNICAST
 from ...trace.model.rules import DROP, REJECT
 from ...trace.model.values import address_number, network_ranges
@@ -101,7 +102,7 @@ def _drops(view: NodeView, channel: _Channel, addresses: Collection[int],
     tunnel, path = channel.tunnel, NodePath(view.rules, False)
     packets = channel.packets._replace(destination=union(map(single, addresses)))
     if not is_outgoing:
-        packets = _arriving(packets, channel)
+        packets = arriving_packets(packets, channel.uplink, is_one_flow=tunnel.kind == WIREGUARD)
     mark = view.peers.tunnels.mark_of(tunnel) if is_outgoing else 0
     ends = list(path.follow(Branch(packets, mark=mark, steps=()), is_outgoing))
     passing = union(_peers_in(end.branch, is_outgoing) for end in ends if end.verdict not in (DROP, REJECT))
@@ -120,15 +121,6 @@ def _drops(view: NodeView, channel: _Channel, addresses: Collection[int],
             remaining.remove(address)
             risk = cause._replace(code=POD_NETWORK_RISK, outcome=Status.UNKNOWN, fix=cause.fix or cause.code.fix)
             yield address, risk if contains(as_replies, address) else cause, contains(passing, address)
-
-
-def _arriving(leaving: Packets, channel: _Channel) -> Packets:
-    packets = leaving._replace(source=leaving.destination, destination=leaving.source,
-                               in_interface=interface_names(channel.uplink))
-    if channel.tunnel.kind == WIREGUARD:
-        return packets._replace(source_port=leaving.destination_port, destination_port=leaving.source_port)
-    # Each direction of the other tunnels is a flow of its own, without replies.
-    return packets
 
 
 def _in_tunnel(cause: Cause, tunnel: Tunnel, port: int) -> Cause:

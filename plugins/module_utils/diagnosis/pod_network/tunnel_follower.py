@@ -12,11 +12,11 @@ from ...finding import Code
 from ...netfilter.kernel.routes import MAIN_TABLE, FdbEntry, Link, Route
 from ...node_state.parts.neighbours import FDB, NEIGHBOURS
 from ...node_state.parts.wireguard import WIREGUARD_DEVICES
-from ...trace.evaluate.connection import sender
-from ...trace.model.packets import NEW, Packets
-from ...trace.model.ranges import Ranges, contains, single
+from ...trace.evaluate.tunnel_packets import leaving_packets
+from ...trace.model.packets import Packets
+from ...trace.model.ranges import Ranges, contains
 from ...trace.model.routing import RECEIVED, UNICAST
-from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ...trace.model.values import address_number
 from ..drops import NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, WIREGUARD
 from .facts import ALLOWED_IPS, TUNNEL_ENTRY, WRONG_NODE_ADDRESS, Tunnel
@@ -84,9 +84,8 @@ class TunnelFollower:
         """Return the packets that a tunnel sends to one address."""
         local = self._network.links[tunnel.name].local
         device = self._view.state.read(WIREGUARD_DEVICES).get(tunnel.name) if tunnel.kind == WIREGUARD else None
-        return Packets(network_ranges(local) if local else sender(self._view.rules, destination), destination,
-                       single(protocol_number("ipip" if tunnel.kind == IPIP else "udp")),
-                       single(device.port) if device else CLIENT_PORTS, single(tunnel.port), state=NEW)
+        return leaving_packets(self._view.rules, local, destination, None if tunnel.kind == IPIP else tunnel.port,
+                               device.port if device else 0)
 
     def mark_of(self, tunnel: Tunnel) -> int:
         """Return the mark that a tunnel gives its outer packets."""

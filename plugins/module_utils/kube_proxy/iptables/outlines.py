@@ -33,9 +33,9 @@ def outlines(plan: IptablesPlan, real: IptablesPlan | None) -> Iterator[Outline]
         moved = {services.get(chain_names.port_hash_of(name), "")
                  for one in (real.changes if real else ()) if one.state.current.label == label
                  for name, before, after in _chains(one) if _endpoints(before) != _endpoints(after)}
-        yield Outline(f"{label} iptables", _frontends(current, "nat", "filter"),
-                      _frontends(change.tables_after, "nat", "filter"),
-                      {one.service for one in _frontends(current, "nat")}, moved, list(_parts(change, services)))
+        yield Outline(f"{label} iptables", frontends_in(current, "nat", "filter"),
+                      frontends_in(change.tables_after, "nat", "filter"),
+                      {one.service for one in frontends_in(current, "nat")}, moved, list(_parts(change, services)))
 
 
 def _chains(change: PlannedChange) -> Iterator[tuple[str, Sequence[str] | None, Sequence[str] | None]]:
@@ -48,7 +48,7 @@ def _endpoints(rules: Sequence[str] | None) -> set[str]:
     return {target for target in map(target_of, rules or ()) if target.startswith(chain_names.ENDPOINT_PREFIX)}
 
 
-def _frontends(tables: Tables, *names: str) -> set[Frontend]:
+def frontends_in(tables: Tables, *names: str) -> set[Frontend]:
     return {Frontend(service, *found.groups(""))
             for name in names if name in tables for chain in _FRONTEND_CHAINS
             for rule in tables[name].chains.get(chain, ())

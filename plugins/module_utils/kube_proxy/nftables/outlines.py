@@ -30,8 +30,8 @@ def outlines(plan: NftablesPlan, real: NftablesPlan | None) -> Iterator[Outline]
         before, after = table.before or EMPTY_TABLE, table.after or EMPTY_TABLE
         moved = {names.service_in(one.name) for one in (real.tables[family].chains if real else ())
                  if one.name.startswith(("service-", "local-")) and _choice(one.before) != _choice(one.after)}
-        yield Outline(f"{family} nftables", _frontends(before, *_FRONTEND_MAPS), _frontends(after, *_FRONTEND_MAPS),
-                      {one.service for one in _frontends(before, *_SERVED)}, moved,
+        yield Outline(f"{family} nftables", frontends_in(before, *_FRONTEND_MAPS), frontends_in(after, *_FRONTEND_MAPS),
+                      {one.service for one in frontends_in(before, *_SERVED)}, moved,
                       [*_set_parts(table), *_chain_parts(table, before, after),
                        Part(names.TABLE, "table:", [DORMANT] if before.is_dormant else [], [])])
 
@@ -40,7 +40,7 @@ def _choice(chain: NftChain | None) -> str:
     return normalize(chain.rules[-1]) if chain and chain.rules else ""
 
 
-def _frontends(table: NftTable, *maps: str) -> set[Frontend]:
+def frontends_in(table: NftTable, *maps: str) -> set[Frontend]:
     return {_frontend(key, verdict)
             for name in maps if name in table.sets for key, verdict in table.sets[name].elements.items()}
 

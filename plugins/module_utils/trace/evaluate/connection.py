@@ -78,17 +78,17 @@ def connect(rules: RuleSet, first: Branch, from_node: bool, all_steps: bool = Fa
     path, later_path = NodePath(rules, all_steps), NodePath(rules, False)
     exchanges = []
     first = first._replace(steps=())
-    for request in [end for one in (_with_chosen_source(rules, first) if from_node else [first])
+    for request in [end for one in (with_chosen_source(rules, first) if from_node else [first])
                     for end in path.follow(one, from_node)]:
         if request.verdict != ACCEPT or first.packets.protocol not in _WITH_REPLIES or (
                 first.packets.state != NEW and first.request is None):
             exchanges.append(Exchange(request))
         else:
-            exchanges += _combine(request, list(LaterPackets(rules, later_path, request, from_node).ways()))
-    return [_with_doubt(rules, exchange) for exchange in exchanges]
+            exchanges += combine_ways(request, list(LaterPackets(rules, later_path, request, from_node).ways()))
+    return [with_doubt(rules, exchange) for exchange in exchanges]
 
 
-def _with_doubt(rules: RuleSet, exchange: Exchange) -> Exchange:
+def with_doubt(rules: RuleSet, exchange: Exchange) -> Exchange:
     """Make a way that passes all rules unknown, if one of its links has a program or is of an unknown kind.
 
     A way that fails stays so. Such programs are common, and seldom take packets past the rules.
@@ -115,7 +115,7 @@ def sender(rules: RuleSet, destination: Ranges) -> Ranges:
     return found or subtract(rules.local, LOOPBACK[rules.family]) or rules.local
 
 
-def _with_chosen_source(rules: RuleSet, branch: Branch) -> list[Branch]:
+def with_chosen_source(rules: RuleSet, branch: Branch) -> list[Branch]:
     """Add the packets of an unbound socket, if routing rules give it another source or route than a bound one.
 
     The kernel first looks for a route without a source. IPv4 needs one to go on. IPv6 keeps the one that it finds.
@@ -153,7 +153,7 @@ def with_interfaces(rules: RuleSet, packets: Packets) -> tuple[Packets, bool]:
     return packets, from_node
 
 
-def _combine(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:
+def combine_ways(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:
     """Return one exchange if all ways of the later packets end equally; otherwise those that differ."""
     branch = request.branch
     by_verdict = {one[-1].verdict: one for one in reversed(ways)}

@@ -19,7 +19,7 @@ from ....module_utils.netfilter.model import FAMILIES
 from .calico import CalicoChecks
 from .checks import Check, Checks
 from .choice import HostChoice, choose_hosts
-from .expected import NodeExpectations, add_unsent
+from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .network import Network
 from .nodes import Node, find_nodes
@@ -48,7 +48,8 @@ class Plan:
 def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> Plan:
     """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check."""
     export, checks = Export(items), Checks(settings)
-    expected = {node.host: NodeExpectations(export, node) for node in find_nodes(export, hosts, settings)}
+    groups = groups_of(hosts)
+    expected = {node.host: NodeExpectations(export, node, groups) for node in find_nodes(export, hosts, settings)}
     choice = choose_hosts(export, hosts, settings, expected)
     calico = [CalicoChecks(export, node) for node in choice.nodes]
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))

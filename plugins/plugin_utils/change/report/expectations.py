@@ -6,23 +6,23 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ....module_utils.expectations.results import ExpectationResult, Grade
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, SKIPPED, Case
 from ...common.report.values import first_of
-from ..evidence import HostEvidence
-from ..verdict import Ruling, Verdict
+from ..expected.grades import Grade
+from ..expected.outcomes import ExpectationResult
+from ..verdict import Verdict
 from .entries import EffectLine, Entry, EntryKind, counted_as
 
 _STATES = {EntryKind.BROKEN: "broken", EntryKind.UNMET: "unmet", EntryKind.UNCHECKED: "unknown"}
-_MET = "met"
-_COUNTED = {_MET: "met", "broken": "broken by this run", "unmet": "not met before either", "unknown": "unknown"}
+_MET, _PARTIAL = "met", "partial"
+_COUNTED = {_MET: "met", _PARTIAL: "met as far as traced", "broken": "broken by this run",
+            "unmet": "not met before either", "unknown": "unknown"}
 _MOST_LINES = 4
-#: Results, each with its host.
-_Results = Sequence[tuple[str, ExpectationResult]]
+_Results = Sequence[ExpectationResult]
 
 
 class CheckedExpectation(NamedTuple):
@@ -34,6 +34,8 @@ class CheckedExpectation(NamedTuple):
     hosts: Sequence[str]
     #: Its items in the summary, the worst first. It has none if it is met.
     entries: Sequence[Entry]
+    #: Whether a connection goes on to a node that the run has not read.
+    is_partial: bool = False
 
     @property
     def state(self) -> str:
@@ -49,23 +51,23 @@ class CheckedExpectation(NamedTuple):
                     [text for entry in self.entries for text in entry.texts])
 
 
-def checked_expectations(hosts: Mapping[str, HostEvidence], verdict: Verdict,
-                         has_all_hosts: bool) -> list[CheckedExpectation]:
+def checked_expectations(verdict: Verdict, has_all_hosts: bool) -> list[CheckedExpectation]:
     """Return each expectation that a host has. ``has_all_hosts``: False if the run has not read some hosts."""
-    by_entry: dict[tuple[str, str], list[tuple[str, ExpectationResult]]] = {}
-    for host, evidence in hosts.items():
-        for result in evidence.expectations:
-            results = by_entry.setdefault((result.text, result.subject), [])
-            if result.grade is not None and result.released_address not in verdict.taken_over:
-                results.append((host, result))
+    by_entry: dict[tuple[str, str], list[ExpectationResult]] = {}
+    for result in verdict.expectations:
+        results = by_entry.setdefault((result.text, result.subject), [])
+        if result.grade is not None:
+            results.append(result)
     return [CheckedExpectation(text, subject, _hosts(results),
-                               list(_entries(results, verdict)) if results else [_without_host(text, has_all_hosts)])
+                               list(_entries(results, verdict)) if results else [_without_host(text, has_all_hosts)],
+                               any(result.is_partial for result in results))
             for (text, subject), results in by_entry.items()]
 
 
 def count_expectations(expectations: Sequence[CheckedExpectation]) -> str:
     """Return a text such as ``3 expectations: 2 met, 1 unknown``; empty without any."""
-    states = Counter(expectation.state for expectation in expectations)
+    states = Counter(_PARTIAL if expectation.is_partial and not expectation.entries else expectation.state
+                     for expectation in expectations)
     parts = ", ".join(f"{states[state]} {words}" for state, words in _COUNTED.items() if states[state])
     return f"{counted_as(len(expectations), 'expectation', 'expectations')}: {parts}" if parts else ""
 
@@ -78,13 +80,13 @@ def _without_host(text: str, has_all_hosts: bool) -> Entry:
 
 
 def _entries(results: _Results, verdict: Verdict) -> Iterator[Entry]:
-    refused = {(host, harm.broken) for harm in verdict.harms if harm.ruling == Ruling.REFUSED for host in harm.hosts}
+    refused = {harm.broken.text for harm in verdict.refused if harm.broken}
     for kind in _STATES:
-        if own := [(host, result) for host, result in results if _kind(result) == kind]:
-            first, is_broken = own[0][1], kind == EntryKind.BROKEN
+        if own := [result for result in results if _kind(result) == kind]:
+            first, is_broken = own[0], kind == EntryKind.BROKEN
             yield Entry(kind, f"expectation {first.text}", _hosts(own), effects=_lines(own, is_broken),
                         is_loss=is_broken, names=[first.subject], subjects=[first.subject],
-                        is_accepted=is_broken and refused.isdisjoint(own))
+                        is_accepted=is_broken and first.text not in refused)
 
 
 def _kind(result: ExpectationResult) -> EntryKind | None:
@@ -98,13 +100,15 @@ def _kind(result: ExpectationResult) -> EntryKind | None:
 def _lines(results: _Results, is_broken: bool) -> list[EffectLine]:
     """Return a line for each reason, with its connections, and with its hosts unless all have it."""
     by_reason = defaultdict(list)
-    for host, result in results:
-        by_reason[result.reason].append((host, result))
+    for result in results:
+        by_reason[result.reason].append(result)
     lines = []
     for reason, own in by_reason.items():
-        labels = list(dict.fromkeys(result.label for _host, result in own if result.label))
+        labels = list(dict.fromkeys(result.label for result in own if result.label))
         where = f" on {compact_hosts(_hosts(own))}" if _hosts(own) != _hosts(results) else ""
-        head = f"{first_of(labels)}{where}".strip()
+        clients = list(dict.fromkeys(result.client for result in own if result.client not in reason))
+        who = f" from {first_of(clients)}" if clients else ""
+        head = f"{first_of(labels)}{who}{where}".strip()
         lines.append(EffectLine(f"{head}: {reason}" if head else reason, is_broken, labels))
     if len(lines) > _MOST_LINES + 1:
         lines[_MOST_LINES:] = [EffectLine(f"and {len(lines) - _MOST_LINES} more reasons", is_broken)]
@@ -112,4 +116,4 @@ def _lines(results: _Results, is_broken: bool) -> list[EffectLine]:
 
 
 def _hosts(results: _Results) -> list[str]:
-    return list(dict.fromkeys(host for host, _result in results))
+    return list(dict.fromkeys(result.host for result in results))

@@ -149,7 +149,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     fleet.groups = sort_groups(groups.values())
     _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks)
-    fleet.expectations = checked_expectations(evidence, fleet.verdict, has_all_hosts and not fleet.failed)
+    fleet.expectations = checked_expectations(fleet.verdict, has_all_hosts and not fleet.failed)
     of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
     fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
     return fleet

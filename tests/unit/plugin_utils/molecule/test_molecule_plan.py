@@ -218,7 +218,7 @@ def test_a_floating_ip_needs_a_pod_as_far_as_the_export_tells(internal, has_all_
     ({"calico_nat_masq_pools": [{"cidr": "10.244.0.0/16"}]}, "are in no pool"),
     ({"calico_nat_floating_ip_mappings": [{"external": "203.0.113.7", "internal": "10.244.2.11"}]}, "a pod of node-2"),
     ({"node_expect": [{"from": "pods", "to": "default/wep", "works": False}]}, "no Service default/wep"),
-    ({"node_expect": [{"from": "pods", "to": "outside", "via": "edg"}]}, "it applies to no host"),
+    ({"node_expect": [{"from": "pods", "to": "outside", "via": "edg"}]}, "has no host or group edg"),
     ({"node_expect__edge": [{"from": "node-1", "to": "outside"}]}, "node-1, which has no container")])
 def test_a_mistake_fails_also_on_a_host_without_a_container(variables, reason):
     plan = make_plan(ITEMS, {"node-1": {**CALICO, **variables}, "node-2": CALICO}, Settings(hosts=["node-2"]))
@@ -240,3 +240,13 @@ def test_a_host_on_which_a_variable_has_another_effect_gets_a_container(variable
 def test_a_range_that_blocks_the_clients_of_a_load_balancer_does_not_remove_their_check():
     plan = plan_of({**CALICO, "calico_nat_service_loop_block_cidrs": ["2001:db8::/64"]})
     assert request_of(plan, "default/ranges: load-balancer IP, tcp 2001:db8:5::81 80")["source"] == "2001:db8::100"
+
+
+@pytest.mark.parametrize(("entry", "sent"), [
+    ({"from": "pods", "to": "10.50.0.0/24:5432"}, ["tcp 10.50.0.1 5432", "tcp 10.50.0.254 5432"]),
+    ({"from": "11.0.0.0/8", "to": "nodes:22"}, ["tcp 172.18.0.11 22"] * 2),
+    ({"from": "outside", "to": "default/dns", "works": False, "frontend": "load_balancer"}, [])])
+def test_networks_nodes_and_unexposed_services_mean_what_they_do_in_a_review(entry, sent):
+    checks = plan_of({"node_expect": [{**entry, "name": "own"}]}).checks
+    assert [check.request["to"] for check in checks.all if check.subject == "expect:own"] == sent
+    assert not checks.failed

@@ -1,0 +1,59 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads from the routes and links of a node which clients and addresses its expectations have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from ipaddress import ip_interface
+
+from ..netfilter.kernel.routes import OVERLAYS
+from ..netfilter.model import FAMILIES
+from ..node_state.parts.network import Network
+from ..trace.compare.surroundings import Surroundings
+from ..trace.model.ranges import intersect, only
+from ..trace.model.routing import UNICAST, Routing
+from ..trace.model.values import INTERNET, network_ranges
+from .connections import Viewpoint
+from .layout import ClusterLayout, of_family
+from .node_rules import outer_links
+from .results import ExpectationRequest
+
+#: These dummy links have addresses of Services.
+_OF_SERVICES = ("kube-ipvs0", "nodelocaldns")
+
+
+def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: ExpectationRequest) -> Viewpoint:
+    """Return what routes and objects say about a node. Its routes to pods are newer than any export."""
+    addresses, pods, outside = layout.node_addresses(node), [], []
+    for family in FAMILIES:
+        surroundings = Surroundings.of(network, family)
+        routed = [route.network.partition("/")[0] for route in network.routes.get(family, ())
+                  if route.type == UNICAST and only(network_ranges(route.network)) is not None
+                  and intersect(network_ranges(route.network), surroundings.own_pods)]
+        pods += routed or of_family(layout.possible_pods_on(node), family)
+        own = list(_own_networks(network, family, list(outer_links(network, family, surroundings, addresses))))
+        shared = [text for text in own if intersect(network_ranges(text), surroundings.networks)]
+        addresses += [text.partition("/")[0] for text in (*shared, *own)]
+        outside.append(_outside(network, family, shared))
+    return Viewpoint(node, list(dict.fromkeys(addresses)), pods, outside, request.named_pods, request.has_all_pods)
+
+
+def _own_networks(network: Network, family: str, outer: Sequence[str]) -> Iterator[str]:
+    """Yield the addresses that routers can lead to the node, with their prefix lengths."""
+    for name, link in network.links.items():
+        is_uplink = name in outer and link.kind not in OVERLAYS
+        if is_uplink or name == "lo" or (link.kind == "dummy" and name not in _OF_SERVICES):
+            for text in of_family(link.addresses, family):
+                address = ip_interface(text).ip
+                if not (address.is_loopback or address.is_link_local):
+                    yield text
+
+
+def _outside(network: Network, family: str, own_networks: Sequence[str]) -> str:
+    """Return an address of the internet. For a node without a route there, return that of a neighbour."""
+    if not own_networks or Routing(network, family).route_to(network_ranges(INTERNET[family])).type == UNICAST:
+        return INTERNET[family]
+    own = ip_interface(own_networks[0])
+    return str(next((host for host in own.network.hosts() if host != own.ip), INTERNET[family]))
