@@ -154,6 +154,7 @@ option_changes:
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
       the variable of the option. C(source) names the object or file from which the new value was detected.
+      C(typed_before) and C(typed_after) are the values as they were given, where the rules show others.
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict
@@ -212,7 +213,7 @@ traffic:
     - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
       V(no-pod), V(foreign-source) or V(displaced), and C(failing_clients) has the kinds of their clients.
       C(covered_hosts) names the hosts in new pools that pods lose, and C(host_ports) the ports of the node's own
-      processes that no longer get the connections.
+      processes that no longer get the connections. C(reason) says what stops them, or why they are not masqueraded.
     - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
       them. Both can be missing.
     - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from

@@ -138,7 +138,7 @@ def main(services=100, rounds=3, nodes=3):
         ping = median_run(3 if nodes < 10 else rounds, folder, "ping.yml")
         review = median_run(rounds, folder, "site.yml", "--check", "--diff")
     after_title = review.output.partition("Summarise the changes]")[2].partition("\n")[2]
-    summary = re.split(r"\n(?:TASK|PLAY)", after_title)[0].strip()
+    summary = re.split(r"\n(?:TASK|PLAY|ok:)", after_title)[0].strip()
     print(f"{summary}\n\nping: {ping}\nreview: {review}")
     print(f"{nodes} nodes, {services} Services: {review.seconds / ping.seconds:.1f} pings, "
           f"{len(summary.splitlines())} lines of summary")

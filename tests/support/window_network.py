@@ -105,6 +105,13 @@ class WindowNetwork:
         with ThreadPoolExecutor(1) as pool:
             return pool.submit(self._working, attempts, seconds).result()
 
+    def track_only(self, attempts):
+        """Let the nodes track these connections and no others, however long a review takes."""
+        for name in self._nodes:
+            self.hosts[name].exec("conntrack", "-F")
+            self.hosts[name].exec("sysctl", "-qw", "net.netfilter.nf_conntrack_tcp_timeout_close=3600")
+        return self.working(attempts)
+
     def _working(self, attempts, seconds):
         # All packets wait in the queue of one processor.
         os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})

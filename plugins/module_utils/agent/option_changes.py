@@ -39,7 +39,16 @@ def option_changes(stored: Configuration, new: Configuration, observed: Mapping[
         values["backend"] = old_backend, new_backend
     values = with_observed(values, observed)
     names = [*(name for name in _FIRST if name in values), *sorted(values.keys() - _FIRST)]
-    return [_change(name, *values[name], detected.get(name)) for name in names if values[name][0] != values[name][1]]
+    return [_with_typed(_change(name, *values[name], detected.get(name)), before.get(name), after.get(name))
+            for name in names if values[name][0] != values[name][1]]
+
+
+def _with_typed(change: dict[str, Any], stored: Any, given: Any) -> dict[str, Any]:
+    """Add the values that the user has typed, where the rules show the node's own networks in their place."""
+    for key, value in (("typed_before", stored), ("typed_after", given)):
+        if stored != given and isinstance(value, dict) and value.get("mode") == "node_cidr":
+            change[key] = value
+    return change
 
 
 def _change(name: str, before: Any, after: Any, setting: Mapping[str, Any] | None) -> dict[str, Any]:

@@ -18,16 +18,20 @@ from ..agent.last_input import items_in
 from ..cluster.lenient import mappings_among, value_at
 from ..expectations.layout import valid_networks
 from ..expectations.node_check import has_no_rules
+from ..felix.address_names import POOLS
 from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
-from ..reconcile.outlook_fields import CausedPart, FoundCauses, PatchCause
+from ..node_state.parts.network import NETWORK
+from ..reconcile.outlook_fields import CausedPart, FoundCauses, FoundUse, PatchCause
 from ..reconcile.result import ModuleEdits
+from ..reconcile.use import LostRow, find_use
 from ..reconcile.whole_run import WholeRun
 from ..trace.compare.effects import STOPS
 from ..trace.compare.rows import Row, RowContent, describe_row
 from ..trace.compare.series import OwnedPart, Series
+from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import row_key
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import ANY, Ranges, intersect, only, subtract, union
@@ -53,8 +57,11 @@ class _PlannedPatch(NamedTuple):
 
 
 def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
-                rows: Iterable[DescribedRow]) -> FoundCauses:
-    """Return the causes. ``whole``: the planned run. ``rows``: its changes, which are read only if needed."""
+                rows: Iterable[DescribedRow], lost: Sequence[LostRow] = ()) -> FoundCauses:
+    """Return the causes. ``whole``: the planned run. ``rows``: its changes, which are read only if needed.
+
+    With ``lost``, the result also says who uses these rows.
+    """
     search = _Search(whole)
     try:
         search.run([ModuleHistory(run, edits[run[0].name]) for run in runs], rows)
@@ -63,7 +70,19 @@ def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
         search.result["unfinished"] = one_line(error) or repr(error)
         if not isinstance(error, (NetfilterError, OSError)):
             search.result["traceback"] = traceback.format_exc()
+    if lost:
+        search.result["use"] = _use([*lost, *search.lost_parts], whole)
     return search.result
+
+
+def _use(lost: Sequence[LostRow], whole: WholeRun) -> FoundUse:
+    use = find_use(lost)
+    use["pools_with_pods"] = []
+    for rules in (change.before for change in whole.changes):
+        on_links = Surroundings.of(whole.node.read(NETWORK), rules.family).on_links(rules.local)
+        use["pools_with_pods"] += [pool for pool in entries_in([rules])[POOLS]
+                                   if intersect(network_ranges(pool), on_links)]
+    return use
 
 
 class _Search:
@@ -72,6 +91,8 @@ class _Search:
     def __init__(self, whole: WholeRun) -> None:
         self._whole, self._end = whole, time.monotonic() + _TIME_LIMIT
         self.result: FoundCauses = {}
+        #: The lost connections of rows that several edits share.
+        self.lost_parts: list[LostRow] = []
         #: The old and new addresses of the edited Services, each with its Service.
         self._addresses: list[tuple[str, str]] = []
 
@@ -156,6 +177,8 @@ class _Search:
         if not is_whole:
             place = part.content.comparison.destinations.place_of_all(part.content.changes, row.service)
             change = describe_row(row._replace(place=place), part.content, has_chains=False)
+            if part.content.is_loss:
+                self.lost_parts.append((row_key(change), row, part.content))
         causes = []
         if part.step is not None:
             step = planned[part.step]

@@ -35,7 +35,7 @@ from ..reconcile.traffic import ALL_DESTINATIONS, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..state_dir import StateDir
 from ..trace.compare.surroundings import Surroundings
-from ..trace.compare.traffic import RulesChange, TrafficEffects
+from ..trace.compare.traffic import RulesChange, TrafficEffects, row_key
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
@@ -95,7 +95,12 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
             yield row, content, described[position] if described else describe_row(row, content, has_chains=False)
 
     if edits:
-        result["nodenet_causes"] = find_causes(whole, runs, edits, described_rows())
+        joint = result["traffic"]
+        has_losses = joint["losses"] if joint else any(edit.get("has_losses") for edit in edits.values())
+        # The search often needs no rows, so they are compared only on demand.
+        rows = list(described_rows()) if has_losses else []
+        lost = [(row_key(change), row, content) for row, content, change in rows if content.is_loss]
+        result["nodenet_causes"] = find_causes(whole, runs, edits, rows or described_rows(), lost)
 
 
 def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> RunObjects:

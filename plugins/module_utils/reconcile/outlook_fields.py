@@ -30,6 +30,35 @@ class CausedPart(TypedDict):
     part: dict[str, Any] | None
 
 
+class UsedPath(TypedDict):
+    """Tracked connections of one client that would fail if they were opened again."""
+
+    #: Its address; empty for all clients beyond the limit.
+    client: str
+    #: Whether it is a pod or this node, and not a client outside.
+    is_inside: bool
+    connections: int
+    #: The changed pools, ranges and floating IPs that have one of their ends.
+    entries: list[str]
+    #: Stand for the packets as they arrive and as they leave, so that other nodes' counts of them can be found.
+    #: They are empty beyond the limit.
+    arrives: str
+    leaves: str
+
+
+class FoundUse(TypedDict, total=False):
+    """Who uses the losses of a node."""
+
+    #: By ``row_key`` of a row, and of each of its parts.
+    paths: dict[str, list[UsedPath]]
+    #: Why more connections may be lost than these.
+    unknown: str
+    #: The pools in which the node has pods.
+    pools_with_pods: list[str]
+    #: The names of clients by address. The controller adds them.
+    names: dict[str, str]
+
+
 class FoundCauses(TypedDict, total=False):
     """The result of the search for causes."""
 
@@ -49,6 +78,8 @@ class FoundCauses(TypedDict, total=False):
     edited_entries: list[list[str]]
     #: Chain and text of the rules that no run has written.
     stray_rules: list[list[str]]
+    #: Only a node with losses has it.
+    use: FoundUse
 
 
 class _WithCauses(TypedDict, total=False):

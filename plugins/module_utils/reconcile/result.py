@@ -136,7 +136,8 @@ class RunResult(NamedTuple):
 
 def edits_in(results: Mapping[str, Mapping[str, Any]]) -> ModuleEdits:
     """Return what the search for causes needs of the results of those modules that change rules, by module."""
-    return {name: {"options": result.get("option_changes") or [], "is_followed": bool(result.get("followed"))}
+    return {name: {"options": result.get("option_changes") or [], "is_followed": bool(result.get("followed")),
+                   "has_losses": bool((result.get("traffic") or {}).get("losses"))}
             for name, result in results.items() if result.get("plan_sha256")}
 
 

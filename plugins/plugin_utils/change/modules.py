@@ -33,6 +33,7 @@ from .host_export import HostExport
 from .host_record import STORED, HostRecord, StepResult
 from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
 from .losses import node_traffic
+from .report.use import name_clients
 from .review import with_options
 
 _FOR_ANSIBLE = ("warnings", "deprecations")
@@ -231,7 +232,9 @@ class NodeModules:
         if not first or any(sent.get("saves") for sent in self.sent.values()):
             return dict(results)
         outlook = outlook or self._read_outlook(results, compares_all=False)
-        causes = outlook.get(CAUSES) or {"unfinished": error_of(outlook)}
+        causes: dict[str, Any] = outlook.get(CAUSES) or {"unfinished": error_of(outlook)}
+        if use := causes.get("use"):
+            name_clients(use, {sent.get("cluster_sha256") or "" for sent in self.sent.values()})
         return {**results, first: {**results[first], CAUSES: causes}}
 
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:

@@ -49,11 +49,14 @@ def is_about(text, attempt, inventories):
     return False
 
 
-def wrong_losses(entries, broken, inventories):
-    red = [text for entry in entries if entry.is_loss for text in entry.texts]
+def loss_texts(entry):
     # A line names only its first targets.
-    red += [target for entry in entries for effect in entry.effects if effect.is_loss
-            for target in effect.targets if "default/" in target and "close on localhost:" not in effect.text]
+    return [*entry.texts, *(target for effect in entry.effects if effect.is_loss for target in effect.targets
+                            if "default/" in target and "close on localhost:" not in effect.text)]
+
+
+def wrong_losses(entries, broken, inventories):
+    red = [text for entry in entries if entry.is_loss for text in loss_texts(entry)]
     # No node knows the hosts beyond the router. A plan can only say that a new pool would cover them.
     covering = [entry.text for entry in entries if set(entry.names) & set(random_windows.DISABLED_POOLS)]
     for attempt in broken:
@@ -66,6 +69,21 @@ def wrong_losses(entries, broken, inventories):
         is_of_mode = "close on localhost:" in text
         if not has_no_pods and not is_of_mode and not any(is_about(text, attempt, inventories) for attempt in broken):
             yield f"nothing breaks of: {text}"
+
+
+def wrong_use(entries, broken, inventories):
+    """``broken``: the connections that were opened before the review, and fail after the window."""
+    red = [(entry, {attempt for attempt in broken for text in loss_texts(entry)
+                    if is_about(text, attempt, inventories)})
+           for entry in entries if entry.is_loss]
+    for entry, own in red:
+        if entry.is_in_use and entry.use.connections > len(own):
+            yield f"{entry.head}: {entry.use.text}, but {len(own)} fail"
+    # A node without rules tracks nothing.
+    unknown = set().union(*(own for entry, own in red if entry.use and not entry.use.is_complete))
+    failing = set().union(*(own for _entry, own in red)) - unknown
+    for attempt in failing.difference(*(own for entry, own in red if entry.is_in_use)):
+        yield f"no loss is in use for {attempt}"
 
 
 def wrong_addresses(entries, before, after, routes):
@@ -159,6 +177,7 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
             if drifted or joined:
                 edits.append(f"drift on {drifted}" if drifted else f"{joined} is new")
                 before = windows.network.working(ATTEMPTS)
+            opened = windows.network.track_only(random.Random(f"{seed} {number}").sample(ATTEMPTS, len(ATTEMPTS) // 2))
             fleet, wrong = windows.plan(inventory)
             wrong += [*wrong_entries(fleet.entries, (old, inventory), windows.changing, drifted, joined),
                       *windows.without(chance.choice(list(NODES)))]
@@ -172,6 +191,7 @@ def test_each_edit_has_one_entry_which_is_red_exactly_if_connections_break(seed,
             windows.apply(inventory)
             after = windows.network.working(ATTEMPTS)
             wrong += [*wrong_losses(fleet.entries, before.keys() - after.keys(), (old, inventory)),
+                      *wrong_use(fleet.entries, opened.keys() - after.keys(), (old, inventory)),
                       *wrong_addresses(fleet.entries, before.keys(), after.keys(), inventory.routes()),
                       *SeenEffects(ATTEMPTS, before, after, (old, inventory)).unseen(fleet.entries)]
             report = [f"round {number}: {edits}", *(line for line, _is_red in terminal_lines(fleet.entries))]

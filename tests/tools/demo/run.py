@@ -62,8 +62,8 @@ def main() -> None:
     step("2. Make an edit for each of the four modules. One breaks an expectation, so the plan fails")
     edit(WINDOW)
     output = playbook("plan", "-e", "nodenet_dir=refused", fails=True)
-    if "LOSS" not in output or "BREAK" not in output:
-        sys.exit("The plan has failed, but not for the loss and the expectation.")
+    if not all(text in output for text in ("LOSS", "in use: ", "BREAK")):
+        sys.exit("The plan has failed, but not for a loss in use and the expectation.")
     step("3. Take that range out, and apply the new plan")
     edit(CORRECTION)
     playbook("plan", is_quiet=True)

@@ -13,6 +13,7 @@ import errno
 import re
 import socket
 import struct
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from ipaddress import ip_address, ip_network
@@ -30,7 +31,9 @@ Endpoint = tuple[str, int]
 _GET, _DELETE = 0x101, 0x102
 _NFGENMSG = struct.Struct("=BBH")
 _CTA_TUPLE_ORIG, _CTA_TUPLE_REPLY, _CTA_ID, _CTA_ZONE = 1, 2, 12, 18
-_CTA_STATUS, _SEEN_REPLY = 3, 0x2
+_CTA_STATUS, _SEEN_REPLY, _ASSURED = 3, 0x2, 0x4
+#: The status of a flow that works: TCP has finished its handshake, and UDP needs no reply. Others need a reply.
+_WORKS = {6: _ASSURED, UDP: 0}
 #: The attribute with the protocol of a UDP flow.
 _IS_UDP = attribute(1, bytes([UDP]))
 _NESTED = 0x8000
@@ -92,6 +95,48 @@ class Flow(NamedTuple):
         return self.protocol == UDP and self.reply_source == self.destination
 
 
+class FlowPath(NamedTuple):
+    """What the flows between one client and one receiver have in common. Addresses are numbers."""
+
+    client: int
+    destination: int
+    protocol: int
+    port: int
+    #: Destination and source after the node's translations.
+    receiver: int
+    new_source: int
+    receiver_port: int
+
+
+def working_paths(family: str, deadline: float) -> Iterator[FlowPath]:
+    """Yield the path of each flow that has worked. Raises ``FlowError``, also after a time of ``time.monotonic``."""
+    match_path = _path_pattern(family, with_client=True).match
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            for message in link.stream(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0)):
+                if time.monotonic() > deadline:
+                    raise FlowError("the kernel's connection tracking table could not be read in time")
+                match = match_path(message, _NFGENMSG.size)
+                *fields, status = ([int.from_bytes(group, "big") for group in match.groups()] if match
+                                   else _unusual_path(family, message))
+                if fields and not _WORKS.get(fields[2], _SEEN_REPLY) & ~status:
+                    yield FlowPath._make(fields)
+    except OSError as error:
+        raise FlowError(f"the kernel's connection tracking table could not be read: {error}") from None
+
+
+def _unusual_path(family: str, message: bytes) -> list[int]:
+    """Return the groups of ``_path_pattern`` for a message that it does not match; only a status if it is no flow."""
+    flow = _parse_flow(family, message)
+    if flow is None:
+        return [0]
+    client, destination, receiver, new_source = (
+        int.from_bytes(socket.inet_pton(_FAMILY[family], address), "big")
+        for address, _port in (flow.source, flow.destination, flow.reply_source, flow.reply_destination))
+    status = int.from_bytes(dict(attributes(message, _NFGENMSG.size)).get(_CTA_STATUS, b""), "big")
+    return [client, destination, flow.protocol, flow.destination[1], receiver, new_source, flow.reply_source[1], status]
+
+
 def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
     """Return all selected flows. Raises ``FlowError``."""
     flows: list[Flow] = []
@@ -130,11 +175,11 @@ def _selected_flows(family: str, selectors: Sequence[FlowSelector]) -> list[Flow
     return flows
 
 
-def _path_pattern(family: str) -> re.Pattern[bytes]:
+def _path_pattern(family: str, with_client: bool = False) -> re.Pattern[bytes]:
     """Return a pattern for the two tuples with which the message of a flow begins.
 
     Its groups are the protocol, the destination and the source of replies. It does not match unusual messages, such as
-    those of flows without ports.
+    those of flows without ports. ``with_client``: the groups are the fields of a ``FlowPath``, and the status.
     """
     size, source, destination = (4, 1, 2) if family == IPV4 else (16, 3, 4)
 
@@ -149,12 +194,13 @@ def _path_pattern(family: str) -> re.Pattern[bytes]:
         return b"".join((
             header(kind | _NESTED, 4 + addresses_length + 4 + ports_length),
             header(1 | _NESTED, addresses_length),
-            field(source, size, is_reply), field(destination, size, not is_reply),
+            field(source, size, is_reply or with_client), field(destination, size, not is_reply or with_client),
             header(2 | _NESTED, ports_length),
             # The protocol, the source port and the destination port.
             field(1, 1, not is_reply), field(2, 2, is_reply), field(3, 2, not is_reply)))
 
-    return re.compile(direction(_CTA_TUPLE_ORIG, False) + direction(_CTA_TUPLE_REPLY, True), re.DOTALL)
+    status = field(_CTA_STATUS, 4, True) if with_client else b""
+    return re.compile(direction(_CTA_TUPLE_ORIG, False) + direction(_CTA_TUPLE_REPLY, True) + status, re.DOTALL)
 
 
 def udp_destinations(family: str) -> list[tuple[str, int, str, int, bool]]:

@@ -83,6 +83,11 @@ class Netlink:
         self._send(kind, _NLM_F_DUMP, body)
         return self._receive()
 
+    def stream(self, kind: int, body: bytes) -> Iterator[bytes]:
+        """Yield the messages of a dump as they arrive, whether they are consistent or not."""
+        self._send(kind, _NLM_F_DUMP, body)
+        return (message for _flags, message in self._answer() if message is not None)
+
     def request(self, kind: int, body: bytes, flags: int = 0) -> list[bytes]:
         """Send a request, wait until the kernel confirms it, and return its answer."""
         self._send(kind, _NLM_F_ACK | flags, body)
@@ -137,16 +142,24 @@ class Netlink:
         """Return all messages of an answer, and whether they are consistent."""
         messages: list[bytes] = []
         consistent = True
+        for flags, body in self._answer():
+            consistent = consistent and not flags & _NLM_F_DUMP_INTR
+            if body is not None:
+                messages.append(body)
+        return messages, consistent
+
+    def _answer(self) -> Iterator[tuple[int, bytes | None]]:
+        """Yield flags and body of each message of an answer. The last one has only flags."""
         while True:
             for kind, flags, sequence, body in _messages(self._socket.recv(_RECEIVE_BYTES)):
                 if sequence != self._sequence:
                     continue
-                consistent = consistent and not flags & _NLM_F_DUMP_INTR
                 # A dump that fails after it has begun has the error in its last message.
                 if kind in (_NLMSG_DONE, _NLMSG_ERROR):
                     _raise_error(body)
-                    return messages, consistent
-                messages.append(body)
+                    yield flags, None
+                    return
+                yield flags, body
 
 
 def encode_transaction(messages: Sequence[Message]) -> bytearray:

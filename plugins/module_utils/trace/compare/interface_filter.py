@@ -73,7 +73,7 @@ class FilterChange:
         old, new = (intersect(_filtered_interfaces(side) or ANY, rules.surroundings.exits)
                     for side in (rules.before, rules.after))
         self._kept = intersect(old, new)
-        self._interfaces = {Effect.UNMASQUERADED: subtract(old, new), Effect.MASQUERADED: subtract(new, old)}
+        self.interfaces = {Effect.UNMASQUERADED: subtract(old, new), Effect.MASQUERADED: subtract(new, old)}
 
     def divided(self, change: TrafficChange, its_effects: Sequence[Effect]) -> list[tuple[TrafficChange, str]]:
         """Return the parts of a change, each with the interfaces that it is limited to; usually empty.
@@ -81,7 +81,7 @@ class FilterChange:
         Other edits can change the sources of some clients on all interfaces. Raises ``NetfilterError`` if the budget
         is used up.
         """
-        names = self._interfaces.get(its_effects[0]) if OF_SOURCES.issuperset(its_effects) else None
+        names = self.interfaces.get(its_effects[0]) if OF_SOURCES.issuperset(its_effects) else None
         old, new = _masquerading(change.before), _masquerading(change.after)
         if not names or old == new:
             return [(change, "")]

@@ -17,7 +17,7 @@ from ..evaluate.summaries import Summaries
 from ..model.describe import LOCALHOST, THIS_NODE, describe_addresses, describe_protocol, describe_sources
 from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget
 from ..model.packets import SOURCE, Packets
-from ..model.ranges import Ranges, complement, intersect, intervals, only, subtract, union
+from ..model.ranges import ANY, Ranges, complement, intersect, intervals, only, subtract, union
 from ..model.values import LOOPBACK
 from .address_names import describe_by_names
 from .classes import Outcome, Shares, differs_for_others
@@ -32,6 +32,8 @@ from .interface_filter import FilterChange, on_exits
 from .losses import Failure, LossJudge, Part
 from .other_networks import OtherNetworks
 from .outcomes import Side, as_masquerading, node_port_addresses
+from .reasons import LossReasons
+from .remote_pods import RemotePods
 from .restrictions import LiftJudge
 from .service_names import ServiceNames
 from .traffic import PORT_CLOSES, RulesChange, TrafficEffects
@@ -99,6 +101,8 @@ class _Comparison:
         self.judge = LossJudge(rules, self.destinations)
         self.other_networks = OtherNetworks(rules, self.trace)
         self.lifts = LiftJudge(rules, self.destinations, service_of, self.trace)
+        self.reasons = LossReasons(rules, service_of)
+        self.remote_pods = RemotePods(rules, self.destinations, self.trace)
 
     @cached_property
     def _filter(self) -> FilterChange:
@@ -111,6 +115,10 @@ class _Comparison:
         except NetfilterError as error:
             self.unfinished = self.unfinished or str(error)
             return [(change, "")]
+
+    def hosts_behind(self, row: Row) -> Ranges:
+        """Return the addresses to which the interfaces of a row lead; all if it is not limited to some."""
+        return self.rules.surroundings.behind(self._filter.interfaces[row.effects[0]]) if row.interfaces else ANY
 
     def failing_parts(self, change: TrafficChange, service: str) -> list[Part]:
         """Return the connections that fail after a change."""
@@ -178,9 +186,16 @@ def compared_rows(changes: Iterable[RulesChange], service_of: Callable[[str], st
         return [], [], str(error)
     rows = [(row, comparison.content(row, its_changes)) for comparison in comparisons
             for row, its_changes in _rows(comparison).items()]
+    rows = [pair for pair in rows if _can_occur(*pair)]
     rows.sort(key=lambda pair: (not pair[1].is_loss, list(Effect).index(pair[0].effects[0]), pair[0].service,
                                 pair[0].place.text))
     return rows, comparisons, ""
+
+
+def _can_occur(row: Row, content: RowContent) -> bool:
+    if not (row.service and content.is_loss):
+        return True
+    return not all(map(content.comparison.remote_pods.cannot_occur, content.changes))
 
 
 def listed_rows(rows: Sequence[tuple[Row, RowContent]]) -> list[tuple[Row, RowContent]]:
@@ -294,7 +309,7 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
                 "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
-                **content.warning_fields(row.service)}
+                "reason": _reason(row, content), **content.warning_fields(row.service)}
     return {"subject": subject, "service": row.service, "family": row.family,
             "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
             "effects": [effect.value for effect in row.effects], "before": before, "after": after,
@@ -317,6 +332,16 @@ def _frontend(row: Row, comparison: _Comparison, changes: Sequence[TrafficChange
     frontend = FrontendChange.KEPT if had == has else FrontendChange.ADDED if has else FrontendChange.REMOVED
     fields = {"addresses": addresses, "port": packets.destination_port[0], "frontend": frontend.value}
     return fields if remote else {**fields, **node_port_addresses(rules.before, changes)}
+
+
+def _reason(row: Row, content: RowContent) -> str:
+    comparison = content.comparison
+    lost = [part for part, _from_node in content.failing if part.is_loss]
+    if not lost:
+        return ""
+    change = next(change for change in content.changes if lost[0] in comparison.failing_parts(change, row.service))
+    whole = lost[0]._replace(clients=union(part.clients for part in lost), hosts=union(part.hosts for part in lost))
+    return comparison.reasons.reason(comparison.destinations.without_frontends(change, row.service), whole, row.service)
 
 
 def _failure(content: RowContent) -> dict[str, Any]:

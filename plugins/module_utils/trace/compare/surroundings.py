@@ -83,6 +83,22 @@ class Surroundings(NamedTuple):
             return ()
         return union(interface_names(name) for route in best for name in route.interfaces)
 
+    def behind(self, interfaces: Ranges) -> Ranges:
+        """Return the addresses whose best route in the main table has one of these interfaces."""
+        addresses: Ranges = ()
+        routes = [(network_ranges(route.network), route) for route in self.all_routes if route.table == MAIN_TABLE]
+        for network, route in sorted(routes, key=lambda pair: (pair[0][0] - pair[0][1], -pair[1].metric)):
+            is_behind = any(intersect(interface_names(name), interfaces) for name in route.interfaces)
+            addresses = union([addresses, network]) if is_behind else subtract(addresses, network)
+        return addresses
+
+    def on_links(self, local: Ranges) -> Ranges:
+        """Return the addresses that the node reaches without another host. ``local``: its own addresses."""
+        return union(network_ranges(route.network) for route in self.all_routes
+                     if route.type == UNICAST and not route.network.endswith("/0")
+                     and any(not gateway or intersect(network_ranges(gateway), local)
+                             for gateway, _interface in route.next_hops))
+
     def place_of(self, pod: Ranges) -> PodPlace:
         """Return where the routes place the pod with an address."""
         if intersect(pod, self.own_pods):

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 #: The label of connections to a port of the node that an endpoint no longer gets.
 PORT_CLOSES = "the port closes"
+#: The values of ``reason`` for a Service that kube-proxy refuses.
+NO_ENDPOINTS, NO_LOCAL_ENDPOINTS = "no endpoints are left", "the traffic policy Local finds no endpoint"
 
 
 class KnownAddresses(NamedTuple):

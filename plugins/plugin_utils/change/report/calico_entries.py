@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ....module_utils.felix.address_names import POOLS
+from ....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from ....module_utils.trace.compare.effects import STOPS
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.ranges import subtract, union
@@ -17,13 +17,14 @@ from ...common.report.values import first_of
 from ..evidence import Outlook
 from ..floating_ips import FleetFloatingIP
 from ..verdict import Risk, Verdict
-from .causes import WITHOUT_PODS, CausedChange, Edit
+from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of
 from .effect_lines import effect_lines
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
 _LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
          "with tasks_from: review")
+_CLIENTS = {"pods": "pods", "outside": "clients outside"}
 _STOPPED = {"drop": "dropped", "reject": "rejected"}
 
 
@@ -39,7 +40,11 @@ def floating_ip_entry(floating: FleetFloatingIP, verdict: Verdict, rows: Sequenc
     return Entry(EntryKind.FLOATING_IP, f"floating IP {floating.address}", hosts, detail, sign,
                  effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning],
                  [warning] if warning else [], bool(reasons), [floating.address], [floating.address],
-                 shows_hosts=shows_hosts)
+                 shows_hosts=shows_hosts, is_faulty=_cannot_work(floating))
+
+
+def _cannot_work(floating: FleetFloatingIP) -> bool:
+    return bool(floating.after and floating.obstacle and floating.obstacle.is_certain)
 
 
 def _movement(floating: FleetFloatingIP) -> tuple[str, str, bool]:
@@ -108,19 +113,39 @@ def _range_warnings(sign: str, rows: Sequence[CausedChange]) -> list[str]:
     return lift_warnings([row.change for row in rows], EntryKind.RANGE) if sign == REMOVED else []
 
 
-def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange]) -> Entry:
-    """Return the entry for a blocked range."""
+def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange],
+                outlooks: Mapping[str, Outlook]) -> Entry:
+    """Return the entry for a blocked range. ``outlooks``: those of all hosts."""
     sign, detail = _values(edit, _STOPPED)
     lost = [row for row in rows if row.change.is_loss]
     own = list(filter(_is_forwarded, lost)) if edit.new else []
     effects, result = effect_lines([row for row in lost if row not in own], hosts), _STOPPED.get(edit.new or "")
     if own:
-        effects.insert(0, _own_line(f"forwarded traffic to it is {result}", own, hosts))
+        effects.insert(0, _own_line(f"forwarded traffic to it is {result}, so {_clients(own)} fail", own, hosts))
     elif sign == ADDED and not lost and any(row.change.is_unused for row in rows):
         effects.append(EffectLine(f"unused addresses and ports are {result}, and Services keep working"))
+    effects += _contents(edit, lost, outlooks)
     warnings = [] if own else _range_warnings(sign, rows)
     return Entry(edit.kind, edit.title, hosts, detail if sign == CHANGED else "", sign, effects, warnings,
                  names=[edit.name], subjects=[edit.name])
+
+
+def _clients(rows: Sequence[CausedChange]) -> str:
+    kinds = {kind for row in rows for kind in row.change.failing_clients}
+    return " and ".join(text for kind, text in _CLIENTS.items() if kind in kinds) or "clients"
+
+
+def _contents(edit: Edit, lost: Sequence[CausedChange], outlooks: Mapping[str, Outlook]) -> Iterator[EffectLine]:
+    """Yield the floating IPs and the endpoints of the fleet in a new blocked range."""
+    if edit.old is not None:
+        return
+    floating = [f"{address} of {host}" for host, outlook in outlooks.items()
+                for address in outlook.after.get(FLOATING_IPS, ()) if not _is_beyond(address, [edit.name])]
+    endpoints = [address for row in lost if not row.change.floating_ip
+                 for address in endpoint_addresses(row.change.before) if not _is_beyond(address, [edit.name])]
+    for kind, names in (("floating IP", sorted(floating)), ("endpoint", sorted(set(endpoints)))):
+        if names:
+            yield EffectLine(f"it contains the {kind}{'s' if names[1:] else ''} {first_of(names)}")
 
 
 def _values(edit: Edit, texts: Mapping[str, str]) -> tuple[str, str]:

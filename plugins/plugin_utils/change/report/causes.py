@@ -18,7 +18,7 @@ from typing import Any, NamedTuple, cast
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE, UNRECORDED
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
-from ....module_utils.reconcile.outlook_fields import FoundCauses, PatchCause
+from ....module_utils.reconcile.outlook_fields import FoundCauses, FoundUse, PatchCause
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
@@ -75,6 +75,7 @@ class CausedChange(NamedTuple):
     is_of_option: bool = False
     #: The number of Services of the host; 0 if it is unknown.
     service_count: int = 0
+    is_dual_stack: bool = False
 
 
 class HostEdits:
@@ -91,6 +92,13 @@ class HostEdits:
         self._service_names = _present_names(self.services or {})
         #: Chain and text of the rules that no run has written.
         self.stray_rules: Sequence[Sequence[str]] = self._search.get("stray_rules", ())
+        #: Empty if the node has not counted its connections.
+        self.use: FoundUse = self._search.get("use", {})
+        #: Why the host can have more losses than are known.
+        self.gap = traffic.unfinished if traffic else ""
+        self.addresses = frozenset(outlook.addresses if outlook else ())
+        self._is_dual_stack = len({":" in address for address in self.addresses
+                                   if not address.startswith(("127.", "::1", "fe80:"))}) > 1
         self._options = _option_edits(modules)
         self._entries: dict[str, list[Edit]] = {}
         #: The changed entries that are not edited. An option or drift is their cause.
@@ -134,7 +142,7 @@ class HostEdits:
             for (edit, note, change), its_effects in effects.items():
                 own = change._replace(effects=tuple(its_effects), node_addresses=self._node_addresses(edit, change))
                 yield edit, CausedChange(self.host, own, note, edit.kind == EntryKind.OPTION,
-                                         self._search.get("service_count", 0))
+                                         self._search.get("service_count", 0), self._is_dual_stack)
 
     def _parts(self, whole: Change) -> Iterator[tuple[Change, Sequence[str], list[tuple[Edit, str]]]]:
         """Yield the parts of a change, each with some of its effects, and with their edits and notes."""
@@ -207,10 +215,10 @@ class HostEdits:
         """
         if change.service or change.is_loss or not OF_SOURCES.issuperset(change.effects) or not self.traffic:
             return []
-        pods = _endpoint_addresses([*change.before, *change.after])
+        pods = endpoint_addresses([*change.before, *change.after])
         rows = [other for other in self.traffic.known_changes if self._is_of_service(other)]
         had, has = ({self._service_edit(other.service_name) for other in rows
-                     if pods & _endpoint_addresses(getattr(other, side))} for side in ("before", "after"))
+                     if pods & endpoint_addresses(getattr(other, side))} for side in ("before", "after"))
         # A Service that keeps the pod is the cause only if none gains or loses it.
         return sorted(had ^ has or had, key=lambda edit: edit.name)
 
@@ -262,7 +270,8 @@ def _present_names(services: Mapping[str, Any]) -> dict[str, str]:
             for known in (name, *(old for field, old, _new in fields if field == NAME))}
 
 
-def _endpoint_addresses(outcomes: Sequence[Outcome]) -> set[str]:
+def endpoint_addresses(outcomes: Sequence[Outcome]) -> set[str]:
+    """Return the addresses of the endpoints, without their ports."""
     endpoints = {outcome.endpoint for outcome in outcomes} - {""}
     return {endpoint.rpartition(":")[0].strip("[]") if "]" in endpoint or endpoint.count(":") == 1 else endpoint
             for endpoint in endpoints}
@@ -286,7 +295,7 @@ def _option_edits(modules: Sequence[ModuleResult]) -> dict[tuple[str, str], Edit
 
 
 def _option_edit(module: str, option: Mapping[str, Any]) -> Edit:
-    old, new = format_value(option["before"]), format_value(option["after"])
+    old, new = (format_value(option.get(f"typed_{side}", option[side])) for side in ("before", "after"))
     if option.get("variable"):
         return Edit(EntryKind.OPTION, option["variable"], old, new, source=option.get("source", ""))
     return Edit(EntryKind.OPTION, module, old, new, option["name"], option.get("source", ""))

@@ -14,6 +14,7 @@ from ....module_utils.messages import join_first
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change, Outcome
@@ -29,6 +30,7 @@ _MAX_ADDRESSES = 4
 _MAX_HOST_SETS = 7
 #: The end of the text of a change that the rules alone do not decide.
 _condition = re.compile(r"\((depends on .*)\)$")
+_has_address = re.compile(r"\d+\.\d+\.\d+\.|:[0-9a-f]*:").search
 _UNUSED = "unused addresses and ports of the blocked range"
 _ALL_OTHERS = ("other hosts", "pods, outside")
 _LINK_LOCAL = "169.254."
@@ -109,9 +111,18 @@ def _lines(phrase: _Phrase, by_target: dict[str, list[CausedChange]], hosts: Col
         by_hosts = {frozenset().union(*by_hosts): [target for targets in by_hosts.values() for target in targets]}
         phrase = phrase._replace(note="; ".join(filter(None, [phrase.note, "each on some of the hosts"])))
     for its_hosts, targets in by_hosts.items():
-        text = _text(phrase, sorted(targets), [row for target in targets for row in by_target[target]])
+        rows = [row for target in targets for row in by_target[target]]
+        text = _with_family(_text(phrase, sorted(targets), rows), rows)
         text += "" if its_hosts == set(hosts) else f" on {compact_hosts(its_hosts)}"
         yield EffectLine(f"{text} ({phrase.note})" if phrase.note else text, phrase.is_loss, sorted(targets))
+
+
+def _with_family(text: str, rows: Sequence[CausedChange]) -> str:
+    """Name the family of a loss if only one fails, unless an address shows it."""
+    families = {row.change.family for row in rows}
+    if not (rows[0].change.is_loss and rows[0].is_dual_stack) or len(families) > 1 or _has_address(text):
+        return text
+    return f"{text} over {families.pop().replace('ip', 'IP')}"
 
 
 def _text(phrase: _Phrase, targets: Sequence[str], rows: Sequence[CausedChange]) -> str:
@@ -222,12 +233,23 @@ def _frontend_phrase(change: Change) -> str:
 
 def _loss_phrase(change: Change) -> tuple[str, bool]:
     if change.failure in _WITHOUT_REPLIES and (change.service or change.floating_ip):
-        return _WITHOUT_REPLIES[Failure(change.failure)], False
-    if _lacks_endpoints(change, Effect.REJECTED):
-        return "no endpoints are left; clients fail", False
-    if _lacks_endpoints(change, Effect.DROPPED):
-        return "the traffic policy Local finds no endpoint; clients fail", True
-    return _phrase(Effect(change.effects[0]), change), True
+        return ", because ".join(filter(None, [_WITHOUT_REPLIES[Failure(change.failure)], change.reason])), False
+    if change.reason == NO_ENDPOINTS or _lacks_endpoints(change, Effect.REJECTED):
+        return f"{NO_ENDPOINTS}; clients fail", False
+    if change.reason == NO_LOCAL_ENDPOINTS or _lacks_endpoints(change, Effect.DROPPED):
+        return f"{NO_LOCAL_ENDPOINTS}; clients fail", True
+    return _with_reason(_phrase(Effect(change.effects[0]), change), change), True
+
+
+def _with_reason(phrase: str, change: Change) -> str:
+    if change.failure == Failure.FOREIGN_SOURCE:
+        return f"{phrase}, which the node does not have, so no replies arrive"
+    if change.failure != Failure.UNMASQUERADED:
+        return f"{phrase} by {change.reason}" if change.reason else phrase
+    if change.interfaces:
+        return f"{phrase}, and get no replies"
+    phrase = "they are not masqueraded, and get no replies"
+    return f"{phrase}, because {change.reason}" if change.reason else phrase
 
 
 def _lacks_endpoints(change: Change, result: Effect) -> bool:
@@ -235,7 +257,7 @@ def _lacks_endpoints(change: Change, result: Effect) -> bool:
     # A preview for IPVS mode has no chains. There, kube-proxy rejects connections only for lack of endpoints.
     return bool(change.service) and all(
         outcome.result == result and (outcome.chains[-1].startswith(_WITHOUT_ENDPOINTS) if outcome.chains
-                                      else result == Effect.REJECTED) for outcome in change.after)
+                                      else result == Effect.REJECTED and not change.reason) for outcome in change.after)
 
 
 def _phrase(effect: Effect, change: Change) -> str:

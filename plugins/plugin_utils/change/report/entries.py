@@ -53,6 +53,17 @@ class EffectLine(NamedTuple):
     is_loss: bool = False
     #: All frontends or clients that have it. The text names only the first.
     targets: Sequence[str] = ()
+    #: How a page shows a line that is no effect: ``warning``, ``used`` or ``unused``.
+    style: str = ""
+
+
+class LossUse(NamedTuple):
+    """The tracked connections that a loss would break."""
+
+    text: str
+    connections: int
+    #: False if there may be more.
+    is_complete: bool
 
 
 class Entry(NamedTuple):
@@ -80,6 +91,16 @@ class Entry(NamedTuple):
     shows_hosts: bool = True
     #: For drift: a line for each of the first rules that no run has written.
     rules: Sequence[str] = ()
+    #: The ``CausedChange`` of each loss, and who uses them; None if nobody has counted that.
+    lost_rows: Sequence[Any] = ()
+    use: LossUse | None = None
+    #: Whether what it adds cannot work. That is no loss, because it did not work before.
+    is_faulty: bool = False
+
+    @property
+    def is_in_use(self) -> bool:
+        """Whether a tracked connection would fail if it were opened again."""
+        return bool(self.use and self.use.connections)
 
     @property
     def edits(self) -> int:
@@ -128,8 +149,9 @@ class Entry(NamedTuple):
         harmless = [effect for effect in self.effects if not effect.is_loss]
         if len(harmless) > _MAX_HARMLESS + 1:
             harmless[_MAX_HARMLESS:] = [EffectLine(f"and {len(harmless) - _MAX_HARMLESS} more effects, none a loss")]
-        return [*(effect for effect in self.effects if effect.is_loss), *map(EffectLine, self.rules), *harmless,
-                *(EffectLine(f"Warning: {warning}") for warning in self.warnings)]
+        use = [EffectLine(self.use.text, style="used" if self.is_in_use else "unused")] if self.use else []
+        return [*(effect for effect in self.effects if effect.is_loss), *use, *map(EffectLine, self.rules), *harmless,
+                *(EffectLine(f"Warning: {warning}", style="warning") for warning in self.warnings)]
 
     @property
     def texts(self) -> list[str]:
@@ -153,6 +175,7 @@ class Entry(NamedTuple):
         return {"kind": self.kind.value, "sign": self.mark.strip(), "title": self.title, "names": list(self.names),
                 "change": self.detail, "hosts": list(self.hosts), "loss": self.is_loss, "accepted": self.is_accepted,
                 "subjects": list(self.subjects), "warnings": list(self.warnings),
+                "use": self.use and self.use._asdict(),
                 "effects": [{"text": effect.text, "loss": effect.is_loss, "targets": list(effect.targets)}
                             for effect in self.effects]}
 

@@ -69,7 +69,7 @@ def _harmful(own: HostEdits) -> list[CausedChange]:
     return [CausedChange(own.host, change) for change in changes if change.is_loss or Effect.UNKNOWN in change.effects]
 
 
-def retired_node_entries(nodes: FleetNodes, verdict: Verdict) -> Iterator[Entry]:
+def retired_node_entries(nodes: FleetNodes, edits: Mapping[str, HostEdits], verdict: Verdict) -> Iterator[Entry]:
     """Yield one entry for the nodes whose rules are removed. It stands for all their losses."""
     hosts = nodes.retired
     if not hosts:
@@ -81,7 +81,12 @@ def retired_node_entries(nodes: FleetNodes, verdict: Verdict) -> Iterator[Entry]
                 if not floating.after and set(hosts).issuperset(floating.left)]
     yield Entry(EntryKind.NODE, _title(hosts), hosts, "all rules (state absent)", REMOVED,
                 list(_retired_lines(losses, services, homeless)), is_loss=bool(losses), names=hosts,
-                subjects=list(dict.fromkeys(harm.subject for harm in losses)), shows_hosts=False)
+                subjects=list(dict.fromkeys(harm.subject for harm in losses)), shows_hosts=False,
+                lost_rows=_lost_rows(edits, hosts))
+
+
+def _lost_rows(edits: Mapping[str, HostEdits], hosts: Sequence[str]) -> list[CausedChange]:
+    return [row for host in hosts for row in _harmful(edits[host]) if row.change.is_loss]
 
 
 def _retired_lines(losses: Sequence[Harm], services: Sequence[str],

@@ -26,6 +26,7 @@ from .option_entries import drift_entry, option_entry
 from .refusal import harm_texts, with_rulings
 from .remark_entries import with_remarks
 from .service_entries import service_entries
+from .use import with_use
 
 _MAX_JOINED_LOSSES = 6
 _JOINED_KINDS = (EntryKind.FLOATING_IP, EntryKind.POOL, EntryKind.RANGE)
@@ -36,14 +37,14 @@ _ByHost = Mapping[str, Sequence[CausedChange]]
 def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict, remarks: Remarks,
               nodes: FleetNodes, equal_rules: Mapping[str, str]) -> list[Entry]:
     """Return the entries, the losses first. ``equal_rules``: see ``Fleet``."""
-    entries = _edit_entries(hosts, outlooks, verdict, nodes)
+    entries = [with_use(entry, hosts) for entry in _edit_entries(hosts, outlooks, verdict, nodes)]
     entries += _equal_rules_notes(equal_rules, hosts)
     entries += _notes(hosts, entries, bool(remarks), nodes)
     entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
     if remarks:
         entries = with_remarks(entries, remarks, list(hosts))
     entries = with_rulings([*entries, *_missing_losses(entries, verdict)], verdict)
-    return sorted(_joined(entries), key=lambda entry: not entry.is_loss)
+    return sorted(_joined(entries), key=lambda entry: (not entry.is_loss, not entry.is_in_use))
 
 
 def _edit_entries(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict,
@@ -56,7 +57,7 @@ def _edit_entries(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook
     only_on_new = first_floating_ips + _first_pools(edits_of_new, outlooks, known_hosts)
 
     entries = [_with_rows(entry, [rows]) for entry, rows in new_node_entries(nodes, hosts, outlooks, only_on_new)]
-    entries += retired_node_entries(nodes, verdict)
+    entries += retired_node_entries(nodes, hosts, verdict)
     entries += gone_node_entries(nodes)
     entries += _other_entries(edits, known_hosts, outlooks)
     return entries + edited_floating_ips + _edited_services(edits, known_hosts, verdict)
@@ -105,7 +106,7 @@ def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Ent
     if edit.kind == EntryKind.POOL:
         return pool_entry(edit, {host: outlooks[host] for host in hosts}, rows)
     if edit.kind == EntryKind.RANGE:
-        return range_entry(edit, hosts, rows)
+        return range_entry(edit, hosts, rows, outlooks)
     return Entry(edit.kind, edit.title, hosts, edit.detail, effects=effect_lines(rows, hosts),
                  warnings=list(warnings_of([row.change for row in rows], edit.kind)), names=[edit.name])
 
@@ -113,7 +114,12 @@ def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Ent
 def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
     """Return an entry with what the verdict and a preview need to know of its changes."""
     hosts = set(entry.hosts)
-    changes = [row.change for by_host in of_edits for host, rows in by_host.items() if host in hosts for row in rows]
+    own_rows = [row for by_host in of_edits for host, rows in by_host.items() if host in hosts for row in rows]
+    entry = entry._replace(lost_rows=[row for row in own_rows if row.change.is_loss])
+    return _with_subjects(entry, [row.change for row in own_rows])
+
+
+def _with_subjects(entry: Entry, changes: Sequence[Change]) -> Entry:
     harmful = [change for change in changes if change.is_loss or Effect.UNKNOWN in change.effects]
     own = entry.names if entry.kind == EntryKind.SERVICE else entry.subjects
     return entry._replace(
@@ -200,10 +206,11 @@ def _joined(entries: Iterable[Entry]) -> Iterator[Entry]:
     """Join the floating IPs, the pools and the ranges that change alike, and the objects with the same warning."""
     alike: dict[object, list[Entry]] = defaultdict(list)
     for index, entry in enumerate(entries):
-        key = (entry.kind, entry.sign, entry.detail, frozenset(entry.hosts), entry.label, *entry.warnings,
+        key = (entry.kind, entry.sign, entry.detail, frozenset(entry.hosts), entry.label, entry.use, *entry.warnings,
                *(effect.text for effect in entry.effects))
         is_remark = entry.kind == EntryKind.OBJECT and bool(entry.files) and not entry.is_loss
-        alike[key if is_remark or entry.kind in _JOINED_KINDS else index].append(entry)
+        is_joined = is_remark or (entry.kind in _JOINED_KINDS and not entry.is_in_use)
+        alike[key if is_joined else index].append(entry)
     for same in alike.values():
         # Each loss stays visible by its name.
         size = _MAX_JOINED_LOSSES if same[0].is_loss else len(same)

@@ -73,6 +73,20 @@ class KnownPods:
                    for pod in self._of_kind("Pod")}
         return PodAddresses(nodes, self.are_all, by_name)
 
+    def client_names(self) -> Iterator[tuple[str, str]]:
+        """Yield addresses with NAMESPACE/NAME of their pod, and last with the name of their Node."""
+        for item in self._of_kind("EndpointSlice"):
+            for endpoint in mappings_among(item.get("endpoints")):
+                if value_at(endpoint, "targetRef", "kind") == "Pod":
+                    name = f"{_namespace(item)}/{value_at(endpoint, 'targetRef', 'name')}"
+                    yield from ((str(address), name) for address in _list(endpoint.get("addresses")))
+        for pod in self._of_kind("Pod"):
+            name = f"{_namespace(pod)}/{value_at(pod, 'metadata', 'name')}"
+            yield from ((address, name) for address in _running_addresses(pod))
+        for node in self._of_kind("Node"):
+            for entry in mappings_among(value_at(node, "status", "addresses")):
+                yield str(entry.get("address")), str(value_at(node, "metadata", "name"))
+
     def _address_texts(self) -> Iterator[tuple[object, object]]:
         for item in self._of_kind("EndpointSlice"):
             for endpoint in mappings_among(item.get("endpoints")):
@@ -125,6 +139,13 @@ def note_pod_addresses(sha256: str, items: Sequence[Any]) -> None:
     """Keep the addresses for later tasks of this run, because the cluster file with this checksum omits most Pods."""
     if any(isinstance(item, dict) and item.get("kind") == "Pod" for item in items):
         _NOTED.add(sha256, json.dumps(KnownPods(items).addresses))
+    # A reduced file has the checksum of its export, but fewer names.
+    _NOTED.add(f"names {sha256}", json.dumps({**noted_client_names(sha256), **dict(KnownPods(items).client_names())}))
+
+
+def noted_client_names(sha256: str) -> dict[str, str]:
+    """Return the names of the pods and Nodes that belong to a cluster file, by address."""
+    return dict(json.loads(_NOTED.get(f"names {sha256}") or "{}"))
 
 
 def noted_pod_addresses(sha256: str) -> PodAddresses:

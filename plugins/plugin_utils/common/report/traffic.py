@@ -87,6 +87,8 @@ class Change(NamedTuple):
     #: A ``Failure`` if connections fail after the change, and the kinds of their clients.
     failure: str = ""
     failing_clients: tuple[str, ...] = ()
+    #: What stops lost connections, or why they are not masqueraded.
+    reason: str = ""
     #: The hosts in new pools that pods no longer reach.
     covered_hosts: str = ""
     #: The ports of the node's own processes that no longer get the connections, such as ``22/tcp``.
@@ -207,7 +209,7 @@ def read_change(change: Mapping[str, Any]) -> Change:
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
     texts: dict[str, Any] = {key: str(change.get(key, "")) for key in (
-        "family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces", "lifts")}
+        "family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces", "lifts", "reason")}
     other_networks = tuple(OtherNetwork(item["source"], item["network"], tuple(item["services"]))
                            for item in change.get("other_networks", ()))
     return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),

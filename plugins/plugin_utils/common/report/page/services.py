@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from .....module_utils.trace.compare.losses import Failure
 from ..groups import Group
 from ..traffic import Change, Outcome, View
 
@@ -25,6 +26,8 @@ class Frontend(NamedTuple):
     after: tuple[Outcome, ...]
     #: See ``View.may_be_red``.
     may_be_red: bool = True
+    #: Whether a floating IP gets a receiver that is no pod of its node.
+    lacks_pod: bool = False
 
 
 class ServiceChange(NamedTuple):
@@ -82,21 +85,29 @@ def _service_change(name: str, groups: Sequence[int], hosts: Sequence[str], chan
                     view: View) -> ServiceChange:
     effects = {effect for change in changes for effect in change.effects}
     red = {effect for change in changes for effect in change.effects
-           if change.foreign_sources or (effect in view.harmful and view.may_be_red(change))}
+           if change.foreign_sources or _lacks_pod(change, view)
+           or (effect in view.harmful and view.may_be_red(change))}
     return ServiceChange(name, hosts, groups, [label for effect, label in view.effects.items() if effect in effects],
                          _frontends(changes, view), [label for effect, label in view.effects.items() if effect in red])
+
+
+def _lacks_pod(change: Change, view: View) -> bool:
+    return view.marks_only_losses and change.failure in (Failure.NO_POD, Failure.REMOTE_POD)
 
 
 def _frontends(changes: Iterable[Change], view: View) -> list[Frontend]:
     sources: dict[Frontend, list[str]] = {}
     for change in changes:
-        key = Frontend(change.destination, change.protocol, (), change.before, change.after, view.may_be_red(change))
+        key = Frontend(change.destination, change.protocol, (), change.before, change.after, view.may_be_red(change),
+                       _lacks_pod(change, view))
         sources.setdefault(key, []).append(change.source)
     return [key._replace(sources=tuple(dict.fromkeys(found))) for key, found in sources.items()]
 
 
 def is_failure(outcome: Outcome, frontend: Frontend) -> bool:
     """Return whether connections do not arrive: they are refused, or no longer or not yet sent to an endpoint."""
+    if frontend.lacks_pod and outcome in frontend.after:
+        return True
     if not frontend.may_be_red:
         return False
     if outcome.result == "untranslated":

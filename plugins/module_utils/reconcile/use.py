@@ -1,0 +1,142 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Counts the tracked connections that would fail if they were opened again. No verdict depends on them."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
+from typing import NamedTuple
+
+from ..netfilter.errors import FlowError
+from ..netfilter.kernel.conntrack import FlowPath, working_paths
+from ..trace.compare.destinations import is_translated
+from ..trace.compare.difference import TrafficChange
+from ..trace.compare.losses import Failure
+from ..trace.compare.pools import Pools
+from ..trace.compare.rows import Row, RowContent
+from ..trace.compare.traffic import RulesChange
+from ..trace.model.packets import Packets
+from ..trace.model.ranges import Ranges, contains, intersect, only, union
+from .outlook_fields import FoundUse, UsedPath
+
+_SECONDS = 10
+#: So many paths of a family are told apart, and then as many clients. Further connections are only counted.
+_MOST_PATHS = 1000
+
+#: The ``row_key`` of lost connections, with their row.
+LostRow = tuple[str, Row, RowContent]
+
+
+class _LostPackets(NamedTuple):
+    """Packets of one row that could work before, and fail afterwards."""
+
+    key: str
+    packets: Packets
+    #: Whether the old rules translate their destination. A range can also have addresses of Services, which stay.
+    translations: frozenset[bool]
+    #: The hosts behind the interfaces to which the loss is limited.
+    receivers: Ranges
+
+    def has(self, path: FlowPath) -> bool:
+        packets = self.packets
+        return (contains(packets.source, path.client) and contains(packets.destination, path.destination)
+                and ((path.receiver, path.receiver_port) != (path.destination, path.port)) in self.translations
+                and contains(packets.protocol, path.protocol) and contains(self.receivers, path.receiver))
+
+
+def find_use(rows: Sequence[LostRow]) -> FoundUse:
+    """Read the kernel's table once for each family that has a loss."""
+    use: FoundUse = {"paths": {}}
+    deadline = time.monotonic() + _SECONDS
+    for family, rules in {row.family: content.comparison.rules for _key, row, content in rows}.items():
+        tally = _Tally(rules, (lost for key, row, content in rows if row.family == family
+                               for lost in _lost_packets(key, row, content)))
+        try:
+            if not tally.add(working_paths(family, deadline)) and not _tracks_connections(rules):
+                use["unknown"] = "the node may not track connections yet"
+        except FlowError as error:
+            use["unknown"] = str(error)
+        for key, path in tally.used_paths():
+            use["paths"].setdefault(key, []).append(path)
+    return use
+
+
+def _tracks_connections(rules: RulesChange) -> bool:
+    """The kernel tracks connections only while a rule needs that."""
+    return any("MASQUERADE" in rule.upper() or "NAT " in rule.upper()
+               for model in rules.before.models.values() for texts in model.chains.values() for rule in texts)
+
+
+def _lost_packets(key: str, row: Row, content: RowContent) -> Iterator[_LostPackets]:
+    receivers = content.comparison.hosts_behind(row)
+    for change in content.changes:
+        for part in content.comparison.failing_parts(change, row.service):
+            if part.is_loss:
+                packets = change.who.packets._replace(source=part.clients)
+                if part.failure == Failure.DISPLACED or not is_translated(change):
+                    packets = packets._replace(destination=part.hosts)
+                yield _LostPackets(key, packets, _translations(change), receivers)
+
+
+def _translations(change: TrafficChange) -> frozenset[bool]:
+    """An endpoint on the node itself can have the address and port of its frontend."""
+    is_itself = any(intersect(outcome.address, change.who.packets.destination) for outcome in change.before)
+    return frozenset((True, False) if is_itself else (bool(outcome.address) for outcome in change.before))
+
+
+class _Tally:
+    """The lost connections of one family."""
+
+    def __init__(self, rules: RulesChange, lost: Iterable[_LostPackets]) -> None:
+        self._rules = rules
+        self._by_address: dict[int | None, list[_LostPackets]] = defaultdict(list)
+        for packets in lost:
+            self._by_address[only(packets.packets.destination)].append(packets)
+        self._entries = [name for name in rules.addresses.names if name.changed_entry]
+        self._candidates = lru_cache(_MOST_PATHS)(self._with_port)
+        self._entries_of = lru_cache(_MOST_PATHS)(self._having)
+        #: By row, changed entries, client and path. The last two are None beyond their limits.
+        self._counts: Counter[tuple[str, frozenset[str], int | None, FlowPath | None]] = Counter()
+
+    def add(self, paths: Iterable[FlowPath]) -> bool:
+        """Count flows, and return whether there are any, lost or not."""
+        path = None
+        for path in paths:
+            address = path.destination if path.destination in self._by_address else None
+            for key in {lost.key for lost in self._candidates(address, path.port) if lost.has(path)}:
+                self._count(key, path)
+        return path is not None
+
+    def _with_port(self, address: int | None, port: int) -> list[_LostPackets]:
+        return [lost for known in {address, None} for lost in self._by_address[known]
+                if contains(lost.packets.destination_port, port)]
+
+    def _having(self, address: int) -> frozenset[str]:
+        return frozenset(name.changed_entry for name in self._entries if contains(name.addresses, address))
+
+    def _count(self, key: str, path: FlowPath) -> None:
+        counts = self._counts
+        entries = self._entries_of(path.client) | self._entries_of(path.destination) | self._entries_of(path.receiver)
+        if len(counts) < _MOST_PATHS or (key, entries, path.client, path) in counts:
+            counts[key, entries, path.client, path] += 1
+        elif len(counts) < 2 * _MOST_PATHS or (key, entries, path.client, None) in counts:
+            counts[key, entries, path.client, None] += 1
+        else:
+            counts[key, entries, None, None] += 1
+
+    def used_paths(self) -> Iterator[tuple[str, UsedPath]]:
+        """Yield the counts, each with the key of its row."""
+        rules = self._rules
+        inside = union([(rules.pools or Pools.of(rules.before)).all, rules.surroundings.own_pods, rules.before.local,
+                        rules.addresses.pods])
+        for (key, entries, client, path), count in self._counts.items():
+            yield key, {"client": "" if client is None else rules.before.address_text(client),
+                        "is_inside": client is not None and contains(inside, client),
+                        "connections": count, "entries": sorted(entries),
+                        "arrives": f"{path.client} {path.destination} {path.protocol} {path.port}" if path else "",
+                        "leaves": f"{path.new_source} {path.receiver} {path.protocol} {path.receiver_port}"
+                        if path else ""}

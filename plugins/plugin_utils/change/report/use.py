@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Says below a loss who uses it, from the connections that the nodes track. Clients outside are only counted."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+
+from ....module_utils.messages import join_first
+from ....module_utils.reconcile.outlook_fields import FoundUse, UsedPath
+from ...common.cluster.known_pods import noted_client_names
+from ...common.report.host_ranges import compact_hosts
+from .causes import CausedChange, HostEdits
+from .entries import ADDED, Entry, EntryKind, LossUse, counted_as
+
+_MAX_NAMES = 3
+#: Paths, each with the change that loses it.
+_Paths = Sequence[tuple[CausedChange, UsedPath]]
+
+
+def name_clients(use: FoundUse, checksums: Iterable[str]) -> None:
+    """Add the names that the cluster files with these checksums have for the clients."""
+    clients = {path["client"] for paths in use["paths"].values() for path in paths}
+    use["names"] = {address: name for sha256 in checksums for address, name in noted_client_names(sha256).items()
+                    if address in clients}
+
+
+def with_use(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
+    """Return an entry with the use of its lost connections. A preview and a task of the user count none."""
+    counting = {row.host: use for row in entry.lost_rows if (use := hosts[row.host].use)}
+    if not counting:
+        return entry
+    paths = list(_each_once(_paths_of(entry, counting)))
+    unknown = {host: reason for host, use in counting.items() if (reason := use.get("unknown") or hosts[host].gap)}
+    texts = [_in_use(paths, entry, hosts)] if paths else []
+    if unknown:
+        texts.append(f"the use on {compact_hosts(unknown)} is unknown: {next(iter(unknown.values()))}")
+    count = sum(path["connections"] for _row, path in paths)
+    return entry._replace(use=LossUse("; ".join(texts) or _unused(entry, counting.values()), count, not unknown))
+
+
+def _paths_of(entry: Entry, counting: Mapping[str, FoundUse]) -> _Paths:
+    """Return the paths of an entry. A row can be about several pools or ranges, each of which has its own."""
+    paths, seen = [], set()
+    for row in entry.lost_rows:
+        own = set(entry.names).intersection(row.change.entries)
+        for path in counting.get(row.host, {}).get("paths", {}).get(row.change.key, ()):
+            concerned = set(path["entries"]).intersection(row.change.entries)
+            # Two rows can have the same connections, on different interfaces.
+            key = (row.host, path["arrives"] or row.change.key, path["leaves"], path["client"], *path["entries"])
+            if key not in seen and not (own and concerned and own.isdisjoint(concerned)):
+                seen.add(key)
+                paths.append((row, path))
+    return paths
+
+
+def _each_once(paths: _Paths) -> Iterator[tuple[CausedChange, UsedPath]]:
+    """Yield the paths without the connections that the node before has counted."""
+    senders = defaultdict(list)
+    for row, path in paths:
+        if path["leaves"]:
+            senders[path["leaves"]].append((row.host, path))
+    for row, path in paths:
+        # Without a translation, nothing tells which of two nodes is the first.
+        earlier = sum(other["connections"] for host, other in senders[path["arrives"]] if host != row.host
+                      and (host < row.host or other["arrives"] != path["leaves"]))
+        if path["connections"] > earlier:
+            yield row, {**path, "connections": path["connections"] - earlier}
+
+
+def _in_use(paths: _Paths, entry: Entry, hosts: Mapping[str, HostEdits]) -> str:
+    total = counted_as(sum(path["connections"] for _row, path in paths), "connection", "connections")
+    text = f"in use: {total} from {_clients(paths, hosts)}"
+    services = sorted({row.change.service_name for row, _path in paths})
+    if all(services) and len({row.change.service_name for row in entry.lost_rows}) > 1:
+        return f"{text}, to {join_first(services, _MAX_NAMES)}"
+    return text
+
+
+def _clients(paths: _Paths, hosts: Mapping[str, HostEdits]) -> str:
+    nodes = {address: host for host, own in hosts.items() for address in own.addresses}
+    named: Counter[str] = Counter()
+    outside = set()
+    for row, path in paths:
+        address, own = path["client"], hosts[row.host]
+        name = row.host if address in own.addresses else nodes.get(address) or own.use.get("names", {}).get(address)
+        if name or path["is_inside"]:
+            named[name or address] += path["connections"]
+        else:
+            outside.add(address)
+    parts = [join_first(sorted(named, key=lambda name: (-named[name], name)), _MAX_NAMES)]
+    if count := len(outside - {""}):
+        parts.append(f"{counted_as(count, 'client', 'clients')} outside")
+    if "" in outside:
+        parts.append("further clients")
+    return " and ".join(filter(None, parts))
+
+
+def _unused(entry: Entry, uses: Collection[FoundUse]) -> str:
+    has_lost_masquerading = entry.kind == EntryKind.POOL and entry.sign != ADDED
+    if not has_lost_masquerading:
+        return "no recent connections"
+    has_pods = any(name in use["pools_with_pods"] for use in uses for name in entry.names)
+    return "it has pods, but no recent connections" if has_pods else "no pods, and no recent connections"
