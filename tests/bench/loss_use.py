@@ -32,13 +32,19 @@ def listing_seconds():
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
 
 
+def peak_mebibytes():
+    return int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
+
+
 def measured(rows, find_use=causes.find_use):
-    memory, seconds = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss, []
+    # This resets the peak.
+    Path("/proc/self/clear_refs").write_text("5")
+    memory, seconds = peak_mebibytes(), []
     for _round in range(3):
         start = time.process_time()
         use = find_use(rows)
         seconds.append(time.process_time() - start)
-    growth = (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - memory) / 1024
+    growth = peak_mebibytes() - memory
     own, listing = statistics.median(seconds), statistics.median(listing_seconds() for _round in range(3))
     counted = sum(path["connections"] for paths in use["paths"].values() for path in paths)
     print(f"{counted} connections: {own:.2f} s and {growth:.1f} MiB more; conntrack -L {listing:.2f} s; "

@@ -169,4 +169,4 @@ def test_pods_of_other_nodes_lose_only_what_they_can_reach(nodes, monkeypatch, i
 
 def test_the_page_shows_a_floating_ip_without_a_pod_in_red(nodes):
     page = render_page(plan_page(nodes.review(pod="10.244.2.99"), {}))
-    assert 'class="effect warning"' in page and "added harmful" in page
+    assert 'class="effect warning"' in page and 'class="failure">10.244.2.99' in page

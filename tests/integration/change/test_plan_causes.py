@@ -48,7 +48,10 @@ def fleet_of(plan, folder):
 
 
 def lines(fleet):
-    return [" ".join(line.split()) for line, _is_red in terminal_lines(fleet.entries)]
+    """Return the lines of the summary without the use of losses. These nodes have no connections."""
+    assert not any(entry.is_in_use for entry in fleet.entries)
+    entries = [entry._replace(use=None) for entry in fleet.entries]
+    return [" ".join(line.split()) for line, _is_red in terminal_lines(entries)]
 
 
 def test_an_option_and_a_replica_have_their_own_effects(host, tmp_path):
@@ -304,7 +307,7 @@ def test_the_effects_of_a_new_address_stand_below_its_service(host, tmp_path):
     old = {**node_ports("10.244.2.5"), **blocked(action="reject")}
     new = {**node_ports("10.244.2.5", address="198.51.100.4"), **blocked(action="reject"),
            "calico_masq": {**USUAL, "pools": [{"cidr": "10.245.0.0/16"}]}}
-    assert [line for line in summary_of(host, tmp_path, old, new) if not line.startswith("Warning")] == [
+    assert "\n".join(summary_of(host, tmp_path, old, new)).partition("Warning")[0].splitlines() == [
         "LOSS ~ Service default/web: load balancer address 198.51.100.1 → 198.51.100.4 node1",
         "198.51.100.1:443, 198.51.100.1:80: removed; clients fail", "198.51.100.4:443, 198.51.100.4:80: added",
         "+ pool 10.245.0.0/16: not masqueraded node1", "its addresses no longer count as the outside"]
@@ -328,7 +331,7 @@ def test_a_filter_names_its_interface_and_spares_an_endpoint_behind_another(host
     ForkedModules(host, {**services, "calico_masq": masquerade}).results(check=False)
     plan = ForkedModules(host, {"calico_masq": {**masquerade, "interface_filter": "eth0"}}).plan()
     assert lines(fleet_of(plan, tmp_path)) == ["LOSS ~ calico_masq: interface_filter not set → eth0 node1",
-                                               "pods that leave by eth1 are no longer masqueraded"]
+                                               "pods that leave by eth1 are no longer masqueraded, and get no replies"]
 
 
 @pytest.mark.slow
@@ -342,7 +345,7 @@ def test_a_filter_and_another_edit_of_masquerading_have_their_own_effects(host, 
 
     masquerade().results(check=False)
     assert effects(masquerade(False, interface_filter="eth0")) == [
-        ["pods that leave by eth1 are no longer masqueraded"],
+        ["pods that leave by eth1 are no longer masqueraded, and get no replies"],
         ["its pods lose the outside, unless that has a route to them"]]
     masquerade(interface_filter="eth0").results(check=False)
     of_filter, (of_source,) = effects(masquerade(interface_filter="eth+", nat_outgoing_address="192.0.2.11"))

@@ -54,8 +54,8 @@ def test_a_source_address_that_the_node_lacks(host, tmp_path, dataplane):
     assert [warning for warning in planned["warnings"] if "192.0.2.99" in warning and "replies go elsewhere" in warning]
     assert summary(tmp_path, planned, "calico_masq") == [(
         "calico_masq: nat_outgoing_address not set → 192.0.2.99; pods of the pool 10.244.0.0/16 to the outside: the "
-        "source changes from the node's address to 192.0.2.99 (presumed cause); "
-        "Warning: the node does not have 192.0.2.99, so replies go elsewhere", True)]
+        "source changes from the node's address to 192.0.2.99, which the node does not have, so no replies arrive "
+        "(presumed cause); Warning: the node does not have 192.0.2.99, so replies go elsewhere", True)]
     assert "(masqueraded 1)" in host.module(**task, nat_outgoing_address="192.0.2.99", refuse=["masqueraded"])["msg"]
     assert not texts(run(host, check=True, **task, nat_outgoing_address="192.0.2.11"))
 
@@ -132,7 +132,8 @@ def test_three_jobs_in_one_window(window):
     lines = window.plan(["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
                         calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
     assert lines == [
-        ("blocked range 203.0.113.0/24 is added on node[1-3]; forwarded traffic to it is dropped", True),
+        ("blocked range 203.0.113.0/24 is added on node[1-3]; forwarded traffic to it is dropped, so pods and clients "
+         "outside fail", True),
         ("floating IP 198.51.100.10: node1 → node2. nothing on the nodes routes it to node2. Check that the "
          "network does", False),
         ("pool 10.245.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside. "

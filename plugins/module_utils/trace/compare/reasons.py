@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from functools import cached_property
 
+from ...messages import join_first
 from ...netfilter.errors import NetfilterError
 from ..evaluate.connection import place_of
 from ..evaluate.path import trace
@@ -26,6 +27,7 @@ from .losses import Failure, Part
 from .pools import Pools
 from .traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS, RulesChange
 
+_MAX_REASONS = 2
 _SOURCE_RANGES = "loadBalancerSourceRanges"
 _OF_SOURCE_RANGES = ("KUBE-PROXY-FIREWALL", "KUBE-FW-", "firewall-")
 _WITHOUT_ENDPOINTS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "service-endpoints-check", "nodeport-endpoints-check",
@@ -53,7 +55,8 @@ class LossReasons:
             return own
         # A firewall also stops the packets of other interfaces, as it did before.
         known = self._stopped(self._rules.before, change) if len(stopped) > 1 else {}
-        return min(stopped, key=known.__contains__, default="")
+        new = [text for text in stopped if text and text not in known]
+        return join_first(new or list(stopped)[:1], _MAX_REASONS)
 
     def _stopped(self, rules: RuleSet, change: TrafficChange) -> dict[str, Branch]:
         """Return the packets that are dropped or rejected, by reason; none if that exceeds a limit."""
@@ -93,12 +96,12 @@ class LossReasons:
     def _unmasqueraded(self, part: Part) -> str:
         rules = self._rules
         pools = rules.pools or Pools.of(rules.after)
-        for addresses, text in ((subtract(part.clients, pools.all), "is in no pool"),
-                                (subtract(part.clients, pools.masqueraded), "is in a pool without masquerading"),
-                                (intersect(part.hosts, pools.all), "is in a pool")):
-            if addresses:
-                return f"{describe_addresses(rules.after, addresses)} {text}"
-        return ""
+        pooled = intersect(part.clients, pools.all)
+        reasons = {"is in no pool": subtract(part.clients, pooled),
+                   "is in a pool without masquerading": subtract(pooled, pools.masqueraded),
+                   "is in a pool": intersect(part.hosts, pools.all)}
+        return " and ".join(f"{describe_addresses(rules.after, addresses)} {text}"
+                            for text, addresses in reasons.items() if addresses)
 
 
 def _of_proxy(chain: str, drops: bool) -> str:

@@ -193,9 +193,7 @@ def compared_rows(changes: Iterable[RulesChange], service_of: Callable[[str], st
 
 
 def _can_occur(row: Row, content: RowContent) -> bool:
-    if not (row.service and content.is_loss):
-        return True
-    return not all(map(content.comparison.remote_pods.cannot_occur, content.changes))
+    return not (row.service and all(map(content.comparison.remote_pods.cannot_occur, content.changes)))
 
 
 def listed_rows(rows: Sequence[tuple[Row, RowContent]]) -> list[tuple[Row, RowContent]]:

@@ -79,7 +79,8 @@ def _floating_ip_warning(floating: FleetFloatingIP) -> str:
 def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[CausedChange]) -> Entry:
     """Return the entry for a pool. ``outlooks``: those of the hosts with this edit."""
     hosts, (sign, detail) = list(outlooks), _values(edit, {"masqueraded": "masqueraded", "": "not masqueraded"})
-    lost = [row for row in rows if row.change.is_loss]
+    # The pool is the reason. That of a row can also name other pools.
+    lost = [row._replace(change=row.change._replace(reason="")) for row in rows if row.change.is_loss]
     own = [row for row in lost if row.change.failure == Failure.UNMASQUERADED and not row.change.service]
     effects = effect_lines([row for row in lost if row not in own], hosts)
     warnings = list(warnings_of([row.change for row in rows]))
