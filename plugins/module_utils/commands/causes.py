@@ -71,7 +71,12 @@ def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
         if not isinstance(error, (NetfilterError, OSError)):
             search.result["traceback"] = traceback.format_exc()
     if lost:
-        search.result["use"] = _use([*lost, *search.lost_parts], whole)
+        try:
+            search.result["use"] = _use([*lost, *search.lost_parts], whole)
+        except Exception as error:
+            # Neither may a fault of the count.
+            search.result["use"] = {"paths": {}, "unknown": one_line(error) or repr(error)}
+            search.result["traceback"] = traceback.format_exc()
     return search.result
 
 

@@ -24,7 +24,7 @@ from .clearance import STOPPED, note_refusal
 from .report.formats import format_counts, format_entries
 from .report.outcome import plan_failure_message
 from .report.refusal import not_as_planned, with_advice, write_command
-from .review_store import ReviewStore, add_record, has_record, marker_of, read_records, remove_files
+from .review_store import ReviewStore, add_record, marker_of, read_records, remove_files
 from .role_plan import save_review
 from .use_records import ReviewedUse, UseRecord, UseReview, review_uses
 
@@ -82,7 +82,7 @@ def statistics_of(store: ReviewStore) -> dict[str, Any]:
 def add_failed_hosts(use: ReviewedUse, hosts: Iterable[str]) -> None:
     """Add those of some hosts without a record that are down. Others have left out the role."""
     unreachable, failed = RUN.unreachable_hosts(), RUN.failed_hosts()
-    for host in (host for host in hosts if not has_record(use, host)):
+    for host in (host for host in hosts if host not in use.waiting):
         if failed is None:
             add_record(use, host, UseRecord(error="it has not reached the role"))
         elif host in failed:

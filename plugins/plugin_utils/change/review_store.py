@@ -102,16 +102,11 @@ def add_record(use: ReviewedUse, host: str, record: UseRecord) -> None:
         use.waiting.append(host)
 
 
-def has_record(use: ReviewedUse, host: str) -> bool:
-    """Return whether a use has a record of a host."""
-    return _path(use, host).exists()
-
-
 def read_records(use: ReviewedUse, hosts: Iterable[str]) -> RecordedUse:
     """Return a use with the records that it has of some hosts."""
     records = {}
     for host in hosts:
-        if has_record(use, host):
+        if _path(use, host).exists():
             fields = json.loads(_path(use, host).read_bytes())
             if shown := fields["shown"]:
                 fields["shown"] = ShownLosses(**{**shown, "keys": frozenset(shown["keys"])})

@@ -103,7 +103,7 @@ def plays(values):
                                      "content": f"{{{{ [{', '.join(RESULTS.values())}] | to_json }}}}"},
             "delegate_to": "localhost", "check_mode": False, "diff": False,
             "vars": {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}}
-    shared = {"state_dir": "{{ node_state_dir }}", "node_name": "node1", "remember": True}
+    shared = {"state_dir": "{{ node_state_dir }}", "node_name": "node1", "remember": True, "cluster": "cluster.json"}
     variables = {"kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
                  "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
                  "calico_nat_service_loop_block_cidrs": values["cidrs"], "calico_nat_host_ips_addresses": ADDRESSES}
