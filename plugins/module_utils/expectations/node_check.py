@@ -94,6 +94,7 @@ class NodeCheck:
             self._both_layouts = ClusterLayout(objects.after, {**old.node_by_pod, **self._layout.node_by_pod})
         self._floating_ips = {address for change in whole.changes for rules in (change.before, change.after)
                               for address in shown_entries(rules)[FLOATING_IPS]}
+        self._arriving = _targets(self._find_arriving())
         self._local_clients: set[str] = set()
         self._tracer = lru_cache(maxsize=None)(self._new_tracer)
 
@@ -206,18 +207,18 @@ class NodeCheck:
             if "/" not in address and finder.node_of(address) == self._node:
                 yield address, connection.protocol, port
 
-    def _arriving(self, entries: Sequence[EntryPaths]) -> Iterator[tuple[str, str, int]]:
+    def _find_arriving(self) -> Iterator[tuple[str, str, int]]:
         """Yield address, protocol and port of all that other nodes may send here, before or after the run."""
-        for entry in entries:
+        for entry in (*(own.expectation for own in self._request.entries), *self._request.of_other_hosts):
             for finder in dict.fromkeys([self._old, self._new]):
-                for connection in _destinations(finder, entry.expectation):
+                for connection in _destinations(finder, entry):
                     yield from self._ends_here(finder, connection)
                     is_own = connection.address in self._view.addresses or connection.address in self._floating_ips
-                    if is_own and not entry.expectation.target.name:
+                    if is_own and not entry.target.name:
                         yield connection.address, connection.protocol, connection.port
 
     def _with_arrivals(self, paths: NodePaths) -> NodePaths:
-        arrivals = [arrival for target in _targets(self._arriving(paths.entries))
+        arrivals = [arrival for target in self._arriving
                     if (tracer := self._tracer(str(family_of(target.addresses[0]))))
                     for arrival in tracer.arrivals(target)]
         addresses = [*(arrival.target.addresses[0] for arrival in arrivals),
@@ -238,6 +239,8 @@ class NodeCheck:
         pods = set(self._local_clients)
         if not Surroundings.of(node.read(NETWORK), family).own_pods:
             pods.update(filter(as_address, layout.pods_on(self._node)))
+            arriving = {address for target in self._arriving for address in target.addresses}
+            pods.update(arriving.difference(self._view.addresses, self._floating_ips))
         rules = FamilyRules(node, (change.before, change.after), self._request.sysctls, of_family(sorted(pods), family),
                             layout.node_addresses(self._node))
         return FamilyTracer(rules, layout, self._node, node.read(NODE_LISTENERS), self._began)

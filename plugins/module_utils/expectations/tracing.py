@@ -176,7 +176,8 @@ class FamilyTracer:
         if exchange.request.is_local:
             return way._replace(is_local=True, has_listener=self._has_listener(branch.packets))
         route = branch.route or NO_ROUTE
-        if route.interfaces and route.interfaces[0] in self.rules.outer_links:
+        is_own_pod = not route.gateway and not subtract(branch.packets.destination, self._own_pods)
+        if not is_own_pod and route.interfaces and route.interfaces[0] in self.rules.outer_links:
             return self._leaving(side, branch, way)
         return way
 

@@ -98,7 +98,7 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
     plan, failure = check_node(modules, window)
     locks_out = any(result.get(LOCKOUTS) for result in plan.results.values())
     if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses or locks_out):
-        verdict = _judge_alone(modules.host, plan, plan.evidence(modules.gate, window.shown_losses(modules.host)))
+        verdict = judge_alone(modules.host, plan, plan.evidence(modules.gate, window.shown_losses(modules.host)))
         if verdict.refused:
             failure = _refused(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
     if not failure:
@@ -106,7 +106,7 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
     return plan, failure
 
 
-def _judge_alone(host: str, plan: NodePlan, evidence: HostEvidence) -> Verdict:
+def judge_alone(host: str, plan: NodePlan, evidence: HostEvidence) -> Verdict:
     """Return the verdict about one host. Its paths are joined with those of the others again if they have changed."""
     if plan.paths == JUDGED_PATHS.get(host):
         return judge({host: evidence._replace(paths=None)}, taken_over=TAKEN_OVER.all())

@@ -9,7 +9,8 @@ from contextlib import ExitStack
 from itertools import count
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations import tracing
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import JUDGED_PATHS, NodePlan, judge_alone
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
@@ -62,14 +63,17 @@ class Pair:
             "floating_ip": {**common, "mappings": mappings}, "service_loop_block": {**common, "cidrs": list(cidrs)}},
             expect)
 
+    def plan(self, name, entry, **changes):
+        modules = self._modules(name, [entry], **changes)
+        results = modules.results(check=True)
+        return NodePlan(results, modules.outlook(results, is_gate=True))
+
     def review(self, entry, hosts=("node1", "node2"), objects=None, **changes):
         """Return the state of an entry, and the summary."""
         self.fleet.write("cluster.json", objects or export())
         folder = self.fleet.folder / str(next(self._numbers))
         for name in hosts:
-            modules = self._modules(name, [entry], **changes.get(name, {}))
-            results = modules.results(check=True)
-            NodePlan(results, modules.outlook(results, is_gate=True)).record(str(folder), name, Gate())
+            self.plan(name, entry, **changes.get(name, {})).record(str(folder), name, Gate())
         fleet = read_fleet(folder, hosts, {}, has_all_hosts=len(hosts) == 2)
         [state] = [expectation.state for expectation in fleet.expectations]
         assert bool(fleet.verdict.refused) == (state == "broken")
@@ -120,6 +124,21 @@ def test_a_break_is_what_was_met_and_the_run_ends(pair, entry, run, state, text)
     ("203.0.113.99:6443", "unmet", "a process"), ("203.0.113.10:81", "unmet", "in a loop")])
 def test_only_a_dropped_request_is_blocked(pair, to, state, text):
     check(pair.review({**WEB, "to": to, "works": False}, ["node1"]), state, text)
+
+
+def test_after_the_time_limit_an_entry_is_unknown(pair, monkeypatch):
+    monkeypatch.setattr(tracing, "TIME_LIMIT", 0)
+    check(pair.review(WEB, ["node1"], node1={"cidrs": ["10.50.0.0/16"]}), "unknown", "time limit")
+
+
+def test_before_its_batch_a_node_is_judged_with_the_paths_of_the_others(pair, request):
+    request.addfinalizer(JUDGED_PATHS.clear)
+    pair.fleet.write("cluster.json", export())
+    entry = {**WEB, "from": "pods", "frontend": "cluster_ip"}
+    JUDGED_PATHS.add("node1", pair.plan("node1", entry).paths)
+    plan = pair.plan("node2", entry, cidrs=["10.244.1.0/24"])
+    [harm] = judge_alone("node2", plan, plan.evidence(Gate())).refused
+    assert harm.broken.reason == "the reply is dropped by the blocked range 10.244.1.0/24"
 
 
 def test_a_repair_after_a_flush_is_no_first_write(tmp_path):

@@ -107,7 +107,7 @@ class FleetPaths:
     def _through(self, receiver: str, way: Way, step: _Step, doubts: Sequence[PathEnd]) -> list[PathEnd]:
         if not way.translated_by:
             way = way._replace(receivers=(step.address,), handover=None)
-            if way.is_sent_back:
+            if way.is_sent_back and way.fate in (Fate.PASSES, Fate.UNANSWERED):
                 way = way._replace(fate=Fate.ASTRAY, reason="no rule leads it to a pod")
         ends = list(self._follow(receiver, way, step.sources, step.protocol, step.nodes + 1))
         if way.fate == Fate.PASSES:

@@ -54,6 +54,7 @@ class NodeExpectations:
         self.problems: dict[Expectation, str] = {}
         #: The entries that are met because their Service has no frontend for the client.
         self.unexposed: set[Expectation] = set()
+        self.external_names: set[Expectation] = set()
         layout, named = export.layout, export.placed_pods
         pods = layout.possible_pods_on(node.name)
         finder = ConnectionFinder(layout, Viewpoint(node.name, node.addresses, pods, list(INTERNET.values()),
@@ -62,7 +63,9 @@ class NodeExpectations:
             requested = requested_entry(entry, [node.host, node.name], groups)
             if unknown := [name for name in requested.unknown_names if name not in layout.nodes]:
                 self.problems[entry] = unknown_via(unknown)
-            if requested.is_selected:
+            if entry.target.name in layout.services and layout.is_external_name(entry.target.name):
+                self.external_names.add(entry)
+            elif requested.is_selected:
                 self._resolve(finder, requested)
 
     def _resolve(self, finder: ConnectionFinder, requested: RequestedEntry) -> None:
@@ -168,7 +171,14 @@ def add_unsent(by_host: dict[str, NodeExpectations], tested: Sequence[Node], che
     for entry, first in first_hosts.items():
         if unresolved := next((own for own in by_host.values() if entry in own.problems), None):
             checks.fail(unresolved.node, _KIND, entry.subject, unresolved.problems[entry])
+        elif entry in first.external_names:
+            checks.left_out["expectations for an ExternalName, whose address only DNS knows"].add(entry.subject)
         elif entry not in sent:
-            hosts = [host for host, own in by_host.items() if entry in own.connections]
-            checks.fail(first.node, _KIND, entry.subject, "it applies to no host" if not hosts else
-                        f"it applies to {hosts[0]}, which has no container. Change the setting hosts or max_hosts")
+            checks.fail(first.node, _KIND, entry.subject, _why_unsent(entry, by_host))
+
+
+def _why_unsent(entry: Expectation, by_host: Mapping[str, NodeExpectations]) -> str:
+    for host, own in by_host.items():
+        if entry in own.connections:
+            return f"it applies to {host}, which has no container. Change the setting hosts or max_hosts"
+    return "it applies to no host"

@@ -250,3 +250,10 @@ def test_networks_nodes_and_unexposed_services_mean_what_they_do_in_a_review(ent
     checks = plan_of({"node_expect": [{**entry, "name": "own"}]}).checks
     assert [check.request["to"] for check in checks.all if check.subject == "expect:own"] == sent
     assert not checks.failed
+
+
+def test_an_external_name_is_left_out():
+    name = {"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "a", "name": "db"},
+            "spec": {"type": "ExternalName"}}
+    checks = plan_of({"node_expect": [{"from": "pods", "to": "a/db", "name": "db"}]}, [*ITEMS, name]).checks
+    assert not checks.failed and {"expect:db"} in checks.left_out.values()
