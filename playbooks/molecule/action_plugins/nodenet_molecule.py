@@ -23,4 +23,5 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return whether the step has changed something."""
         use_vault_passwords(self._loader)
-        return {"changed": Scenario(os.environ, Display().display).run(self._task.args["step"], self._task.check_mode)}
+        scenario = Scenario(os.environ, Display().display, (task_vars or {}).get("ansible_skip_tags", ()))
+        return {"changed": scenario.run(self._task.args["step"], self._task.check_mode)}

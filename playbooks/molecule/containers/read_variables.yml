@@ -7,3 +7,4 @@
     - name: Write the variables
       nodenet_read_variables:
         dest: "{{ variables_file }}"
+        playbook: "{{ molecule_playbook }}"

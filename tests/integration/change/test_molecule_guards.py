@@ -9,16 +9,22 @@ import contextlib
 import json
 import os
 import runpy
+import select
 import shutil
+import socket
 import subprocess
+import sys
 from xml.etree import ElementTree
 
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.isolation import (
+    converge_command,
     environment,
     isolated_playbook,
+    repository_environment,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.plan import make_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import ScenarioError, Settings
 from support.user_repository import TOP, Production, exported_items, write_files
@@ -136,6 +142,67 @@ def test_a_lookup_in_the_inventory_has_no_network(tmp_path, production):
     directories = {f"MOLECULE_{name}_DIRECTORY": str(tmp_path) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
     with pytest.raises(ScenarioError, match=r"(?s)without network access.*unreachable"):
         Scenario(directories, print).host_variables()
+
+
+def converge(folder, plays):
+    """Run a user's playbook, whose tasks must not need the container."""
+    write_files(folder, {"inventory.yml": {"nodes": {"hosts": {"node-1": None, "node-2": None}}},
+                         "site.yml": [{"hosts": "nodes", "gather_facts": False, **play} for play in plays]})
+    settings = Settings([str(folder / "inventory.yml")], ["cluster.json"], playbook=str(folder / "site.yml"))
+    return run(converge_command(settings, folder / "work", {"node-1": "none"}, []), folder,
+               {**environment(folder), **repository_environment(folder, settings)})
+
+
+@pytest.mark.slow
+def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_explained(tmp_path):
+    done = converge(tmp_path, [{"hosts": "gpu", "tasks": [{"fail": None}]}, {"tasks": [
+        {"fail": None, "tags": "notest"}, {"fail": None, "tags": "molecule-notest"},
+        {"raw": "true", "delegate_to": "node-2"}]}])
+    assert done.returncode != 0
+    assert "has no container. Give a task that is delegated to it the tag molecule-notest" in done.stdout
+
+
+@pytest.mark.slow
+def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ssh = "timeout 5 ssh -F /dev/null -o ProxyCommand=false -S stand-in node-1 true || true"
+    client = f"""{sys.executable} -c 'import socket; socket.socket(socket.AF_UNIX).connect("stand-in")' 2>error"""
+    with socket.socket(socket.AF_UNIX) as stand_in:
+        stand_in.bind("stand-in")
+        stand_in.listen()
+        done = converge(tmp_path, [{"tasks": [{"shell": f"{client}; {ssh}", "delegate_to": "localhost"},
+                                              {"debug": {"msg": f"{{{{ lookup('pipe', '{ssh}') }}}}"}}]}])
+        assert done.returncode == 0, done.stdout
+        assert not select.select([stand_in], [], [], 0)[0]
+    assert "Network is unreachable" in (tmp_path / "error").read_text()
+
+
+@pytest.mark.slow
+def test_hosts_that_the_playbook_tells_apart_are_not_alike(tmp_path):
+    hosts = ["first", "alike", "variable", "played", "grouped", "matched", "in-template", "with-file", "keyed", "last"]
+    write_files(tmp_path, {
+        "cluster.json": "", "settings.yml": {"inventory": "hosts", "cluster": "cluster.json", "playbook": "site.yml"},
+        "hosts": "\n".join(["[nodes]", *(f"{host} serial_number=X{hosts.index(host)}" for host in hosts),
+                            "[edge]", "grouped"]),
+        "group_vars/all.yml": {"motd": "This is {{ inventory_hostname }}", "members": hosts,
+                               "policies": {**dict.fromkeys(hosts, "ACCEPT"), "keyed": "DROP"},
+                               "token": "{{ lookup('pipe', 'touch ' ~ inventory_dir ~ '/' ~ inventory_hostname) }}"},
+        "group_vars/nodes.yml": "secret: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  3030\n",
+        "host_vars/variable.yml": {"policy": "DROP"},
+        "site.yml": [{"import_playbook": "plays/more.yml"}, {"hosts": "gpu"}, {
+            "hosts": "nodes", "roles": ["metal.nodenet.node"], "tasks": [{"include_role": {"name": "firewall"}}],
+            "vars_files": [["settings/{{ inventory_hostname }}.yml", "settings/default.yml"]]}],
+        "plays/more.yml": [{"hosts": "play*"}],
+        "settings/default.yml": {"policy2": "ACCEPT"}, "settings/with-file.yml": {"policy2": "DROP"},
+        "roles/firewall/tasks/main.yml": [{"debug": None, "when": ["inventory_hostname is match('mat')"]},
+                                          {"debug": None, "when": "inventory_hostname == groups.nodes[-1]"}],
+        "roles/firewall/templates/rules.j2": "# {{ inventory_hostname }}\n"
+                                             "{% if ansible_hostname == 'in-template' %}DROP{% endif %}"})
+    directories = {f"MOLECULE_{name}_DIRECTORY": str(tmp_path) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
+    items = [*exported_items(), *({"kind": "Node", "metadata": {"name": host}} for host in hosts)]
+    choice = make_plan(items, Scenario(directories, print).host_variables(), Settings(hosts=["first"])).hosts
+    assert choice.same_as == {"alike": "first"}, choice.untested
+    assert not (tmp_path / "first").exists()
 
 
 def run_step(folder, step, files, *options):

@@ -10,22 +10,27 @@ from pathlib import Path
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.variables import read_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.own_playbook import OwnPlaybook
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.variables import TRAITS, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.templating import with_variables
 
 
 class ActionModule(ActionBase):
-    """Write the file that the option ``dest`` names."""
+    """Write the file that the option ``dest`` names. ``playbook`` is the user's own, or empty."""
 
     _requires_connection = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Evaluate the variables of each host in this process, so that no host needs a connection plugin."""
         hostvars = (task_vars or {})["hostvars"]
-        hosts = {}
+        hosts, playbook = {}, None
+        if own := self._task.args["playbook"]:
+            playbook = OwnPlaybook(own, self._task.get_variable_manager(), self._loader, self._templar)
         for host in hostvars:
             raw = {**hostvars.raw_get(host), "hostvars": hostvars}
             hosts[host] = read_host(host, raw, with_variables(self._templar, raw))
+            if playbook:
+                hosts[host]["variables"][TRAITS] = playbook.traits(host, raw)
         path = Path(self._task.args["dest"])
         # Values can come from a vault.
         path.touch(mode=0o600)

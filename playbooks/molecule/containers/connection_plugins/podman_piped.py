@@ -19,7 +19,6 @@ author:
 options:
   container:
     description: Name of the container.
-    required: true
     vars:
       - name: podman_piped_container
 extends_documentation_fragment:
@@ -66,5 +65,8 @@ class Connection(ConnectionBase):
         return done.stdout
 
     def _run(self, *argv: str, stdin: bytes | None) -> subprocess.CompletedProcess[bytes]:
+        if not self.get_option("container"):
+            raise AnsibleError("this host has no container. Give a task that is delegated to it the tag "
+                               "molecule-notest")
         command = ["podman", "exec", *(["--interactive"] if stdin else []), self.get_option("container"), *argv]
         return subprocess.run(command, input=stdin or b"", capture_output=True, check=False)

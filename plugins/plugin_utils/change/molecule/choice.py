@@ -17,9 +17,10 @@ from ansible.constants import LOCALHOST
 from ....module_utils.expectations.layout import is_within, valid_networks
 from .expected import NodeExpectations
 from .export import Export, value, varied
+from .likeness import Likeness
 from .nodes import Node
 from .settings import Settings
-from .variables import DESCRIBING
+from .variables import DESCRIBING, TRAITS
 
 #: The number of hosts without the setting max_hosts.
 _FEWEST, _MOST = 2, 6
@@ -37,13 +38,16 @@ class HostChoice:
     same_as: dict[str, str] = field(default_factory=dict)
     #: The reason why no packet tests the variables of a host.
     untested: dict[str, str] = field(default_factory=dict)
+    #: The variables whose differences were ignored, because each host has its own value.
+    identifying: set[str] = field(default_factory=set)
 
 
 def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings,
                  expected: Mapping[str, NodeExpectations]) -> HostChoice:
     """Return the choice. ``hosts`` has the variables of each host, and ``expected`` those with a Node."""
     nodes = [own.node for own in expected.values()]
-    variants = _variants(export, nodes)
+    likeness = Likeness(export, nodes)
+    variants = _variants(export, nodes, likeness)
     if settings.hosts:
         chosen = [node for node in nodes if node.host in settings.hosts]
     else:
@@ -56,7 +60,7 @@ def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
         if not settings.max_hosts:
             chosen = _with_all_expectations(chosen, expected)
 
-    choice = HostChoice(sorted(chosen, key=lambda node: node.host))
+    choice = HostChoice(sorted(chosen, key=lambda node: node.host), identifying=likeness.identifying)
     tested = [node.host for node in choice.nodes]
     by_host = {node.host: node for node in nodes}
     for host in sorted(set(hosts) - {*LOCALHOST, *tested}):
@@ -91,9 +95,9 @@ def _with_all_expectations(chosen: Sequence[Node], expected: Mapping[str, NodeEx
     return nodes
 
 
-def _variants(export: Export, nodes: Sequence[Node]) -> dict[str, _Variant]:
+def _variants(export: Export, nodes: Sequence[Node], likeness: Likeness) -> dict[str, _Variant]:
     """Return the variant of each host."""
-    texts = {node.host: _comparable(export, node) for node in nodes}
+    texts = {node.host: {**_comparable(export, node), **likeness.texts[node.host]} for node in nodes}
     names = {name for of_host in texts.values() for name in of_host}
     differing = [name for name in names if len({of_host.get(name) for of_host in texts.values()}) > 1]
     return {host: frozenset((name, of_host.get(name, "")) for name in differing) for host, of_host in texts.items()}
@@ -102,13 +106,15 @@ def _variants(export: Export, nodes: Sequence[Node]) -> dict[str, _Variant]:
 def _comparable(export: Export, node: Node) -> dict[str, str]:
     """Return the variables as texts that are equal for two hosts if each has the name or address of its own Node."""
     texts = {name: json.dumps(given, sort_keys=True) for name, given in node.variables.items()
-             if name not in DESCRIBING}
+             if name not in (*DESCRIBING, TRAITS)}
     own_values = {"name": [node.name], "address": node.addresses, "pods": value(node.item, "spec", "podCIDRs") or ()}
     for kind, values in own_values.items():
         for position, own in enumerate(values):
             texts = {name: text.replace(json.dumps(own), f"<{kind} {position}>") for name, text in texts.items()}
     places = [node.addresses, export.layout.possible_pods_on(node.name)]
     effects = {f"the effect of {name}": _containing(text, places) for name, text in texts.items()}
+    for name, given in node.variables.get(TRAITS, {}).items():
+        effects[f"the effect of {name}"] = _covered(json.dumps(given), places)
     # A pool of the export can also differ from rack to rack.
     return {**texts, **{name: text for name, text in effects.items() if text},
             "the pools of its pods": _containing(json.dumps(export.layout.pools), places)}
@@ -118,6 +124,11 @@ def _containing(value_text: str, places: Sequence[Sequence[str]]) -> str:
     """Return which networks in a value have the addresses of a node, and which have those of its pods."""
     return " ".join(f"{position}:{network}" for network in valid_networks(_networks(value_text))
                     for position, own in enumerate(places) if any(is_within(text, [network]) for text in own))
+
+
+def _covered(value_text: str, places: Sequence[Sequence[str]]) -> str:
+    """Like ``_containing``, but with only the sizes of the networks, because each host can have its own."""
+    return re.sub(r":\S*/", "/", _containing(value_text, places))
 
 
 def _most_different(candidates: Sequence[Node], variants: Mapping[str, _Variant], count: int) -> list[Node]:

@@ -4,6 +4,7 @@
 """Runs Ansible with a user's inventory, so that it cannot reach the real nodes or the real cluster.
 
 Ansible runs in a network namespace without any interface. That also stops inventory plugins, lookups and probes.
+Sockets in the file system need no network, so ssh is replaced, and a user's tasks on localhost cannot connect at all.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "A
 #: The settings that say where the repository has its code, each with its usual directory.
 _SEARCH_PATHS = {"roles_path": "roles", **{name: name for name in (
     "library", "module_utils", "action_plugins", "filter_plugins", "lookup_plugins", "test_plugins", "vars_plugins")}}
-_CONTROLLER = {"molecule_connection": "local", "molecule_python": sys.executable}
+_NO_TEST_TAGS = ("molecule-notest", "notest")
 #: Variables of the user that describe real machines, or that protect real traffic. docs/molecule.md lists them.
 _REPLACED: dict[str, Any] = {
     # Ansible decrypts these for each task, but a pull request does not get their vault password.
@@ -64,6 +65,11 @@ def environment(project: Path) -> dict[str, str]:
 def repository_environment(project: Path, settings: Settings) -> dict[str, str]:
     """Return the variables with which Ansible finds the repository's roles and plugins. Raises ``ValueError``."""
     variables = {"ANSIBLE_GATHERING": "implicit"}
+    if settings.playbook:
+        # One playbook can serve inventories with different groups.
+        variables["ANSIBLE_HOST_PATTERN_MISMATCH"] = "warning"
+        variables["ANSIBLE_COLLECTIONS_PATH"] = os.pathsep.join(
+            [str(Path(settings.playbook).with_name("collections")), *C.COLLECTIONS_PATHS])
     for key, usual in _SEARCH_PATHS.items():
         name = f"ANSIBLE_{key.upper()}"
         paths = [*os.environ.get(name, "").split(os.pathsep),
@@ -80,15 +86,19 @@ def _config_name(key: str) -> str:
     return f"DEFAULT_{names.get(key, key.replace('plugins', 'plugin')).upper()}_PATH"
 
 
-def converge_command(settings: Settings, work: Path, containers: Mapping[str, str], lists: Iterable[str]) -> list[str]:
-    """Return the command that writes the rules. ``lists``: the variables with expectations, which packets check."""
+def converge_command(settings: Settings, work: Path, containers: Mapping[str, str], lists: Iterable[str],
+                     skip_tags: Iterable[str] = ()) -> list[str]:
+    """Return the command that writes the rules.
+
+    ``lists``: the variables with expectations, which packets check. ``skip_tags``: those that Molecule has set.
+    """
     variables: dict[str, Any] = {name: [] for name in lists}
     if not settings.playbook:
         return isolated_playbook("metal.nodenet.apply", settings, work, containers, variables)
     variables.update(node_cluster=settings.cluster, nodenet_serial=None, nodenet_max_service_loss_percent=None)
     *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
     return [*command, f"--limit={_GROUP}", *(f"--tags={tag}" for tag in settings.tags),
-            *(f"--skip-tags={tag}" for tag in settings.skip_tags), playbook]
+            *(f"--skip-tags={tag}" for tag in (*_NO_TEST_TAGS, *skip_tags, *settings.skip_tags)), playbook]
 
 
 def write_json(path: Path, content: object) -> str:
@@ -108,14 +118,16 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
     if settings.playbook and playbook != settings.playbook:
         sources.append(_variables_beside(Path(settings.playbook), folder / "playbook"))
     sources.append(write_json(folder / "hosts.json", {_GROUP: {"hosts": dict.fromkeys(containers)}}))
+    controller = {"molecule_connection": "local_offline" if settings.playbook else "local",
+                  "molecule_python": sys.executable}
     for name in C.LOCALHOST:
-        write_json(folder / f"host_vars/{name}.json", _CONTROLLER)
+        write_json(folder / f"host_vars/{name}.json", controller)
     for host, container in containers.items():
         write_json(folder / f"host_vars/{host}.json", {"podman_piped_container": container})
     extra = write_json(folder / "variables.json", {
         **_REPLACED, "nodenet_cluster_file": settings.cluster, "nodenet_dir": str(work / "nodenet"), **variables})
-    return ["unshare", "--net", "ansible-playbook", *(f"--inventory={source}" for source in sources),
-            f"--extra-vars=@{extra}", playbook]
+    return [str(CONTAINER_FILES / "files/offline.sh"), "ansible-playbook",
+            *(f"--inventory={source}" for source in sources), f"--extra-vars=@{extra}", playbook]
 
 
 def _variables_beside(playbook: Path, mirror: Path) -> str:

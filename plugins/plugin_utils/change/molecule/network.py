@@ -24,6 +24,8 @@ GATEWAY = "outside_gateway"
 CLIENT, ENDPOINTS = "client", "endpoints"
 #: The port on which each server of packets.py listens.
 PORT = 8080
+#: The gateway's mark for the requests of clients outside of the cluster.
+CLIENT_MARK = 1
 #: The two ends of the link between the gateway and a node, by family.
 GATEWAY_END, NODE_END = {4: "169.254.0.1", 6: "fe80::2"}, {4: "169.254.0.2", 6: "fe80::3"}
 #: Reserved networks, for addresses that the export does not have.
@@ -64,8 +66,8 @@ class Network:
         self._ports[self.places.setdefault(address, (place, ENDPOINTS))].add(port)
 
     def add_client(self, address: str, node: str) -> None:
-        """Place a client. A pod gets its own namespace, because it can also be an endpoint of other clients."""
-        self.places.setdefault(address, (node, CLIENT if node == GATEWAY else f"pod{len(self.places)}"))
+        """Place a client. It gets its own namespace, because it can also be an endpoint of other clients."""
+        self.places.setdefault(address, (node, f"pod{len(self.places)}"))
 
     def node_address(self, node: Node, version: int) -> str:
         """Return the source address of a node. A spare one stands in if its Node has none of this family."""
@@ -136,6 +138,7 @@ class Network:
             "addresses": {port: [f"{GATEWAY_END[4]}/30", f"{GATEWAY_END[6]}/64"] for port in ports},
             "routes": [f"{address} via {NODE_END[family(address)]} dev {port}" for node, port in zip(self._nodes, ports)
                        for address, (name, _pod) in self.places.items() if name == node.name],
+            "absent_nodes": sorted(self._node_addresses - {text for node in self._nodes for text in node.addresses}),
             # A packet that loops comes back with the address of the client.
             "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/{key}": 0 for name in ("all", "default", *ports)
                                        for key in ("rp_filter", "send_redirects")}}}
@@ -158,6 +161,19 @@ class Network:
                  "addresses": [address for address, place in self.places.items() if place == (name, pod)]}
                 for pod in sorted({pod for node, pod in self.places.values() if pod and node == name})]
         return {"ports": sorted(self._ports[name, ""]), "pods": pods}
+
+
+def gateway_rules(description: dict[str, Any]) -> str:
+    """Return the gateway's nftables rules, which mark what its clients send to the node under test.
+
+    A reply goes to the owner of its address, whichever pod sends it. It is lost if that is a Node without a container.
+    """
+    rules = [f'iifname "cali*" iifname != "cali{ENDPOINTS}" ct direction original meta mark set {CLIENT_MARK}']
+    for version, match in ((4, "ip"), (6, "ip6")):
+        if absent := [address for address in description["absent_nodes"] if family(address) == version]:
+            rules.append(f"ct direction reply {match} daddr {{ {', '.join(absent)} }} drop")
+    return "\n".join(["table inet gateway {", "chain prerouting {", "type filter hook prerouting priority mangle",
+                      *rules, "}", "}", ""])
 
 
 def port_of(position: int) -> str:

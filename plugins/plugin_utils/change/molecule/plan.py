@@ -65,6 +65,8 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     add_unsent(expected, choice.nodes, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
+    if choice.identifying and choice.same_as:
+        checks.left_out["differences in values that seem to identify a host"] = choice.identifying
     return Plan(choice, network.describe(), checks)
 
 
@@ -85,6 +87,8 @@ def _add_services(export: Export, nodes: Sequence[Node], network: Network, check
 
 def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:
     """Add the failures that the export shows for any host, also for one without a container."""
+    if node.variables.get("node_state") == "absent":
+        _add_remaining_endpoints(export, node, checks)
     if not node.gets_rules:
         return
     CalicoChecks(export, node).add_contradictions(checks)
@@ -95,6 +99,16 @@ def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:
         if networks and addresses and not any(is_within(address, networks) for address in addresses):
             checks.fail(node, "node port addresses", node.host,
                         f"kube_nat_nodeport_addresses has none of the Node's addresses {', '.join(addresses)}")
+
+
+def _add_remaining_endpoints(export: Export, node: Node, checks: Checks) -> None:
+    """Add a failure unless a node is drained."""
+    services = {service for service, endpoints in export.endpoints.items() for endpoint in endpoints
+                if endpoint.ready and (endpoint.node or export.layout.node_of(endpoint.address)) == node.name}
+    if services:
+        checks.fail(node, "removal", node.host,
+                    f"node_state is absent, but the node has ready endpoints of {_some(services)}. Drain it and renew "
+                    f'the export, or add "{node.host}: removal" to the setting skip')
 
 
 def summary(plan: Plan) -> Iterator[str]:

@@ -32,10 +32,10 @@ from .isolation import (
     write_json,
 )
 from .junit import variable_cases, verify_cases, write_cases, write_error
-from .network import CLIENT, GATEWAY, GATEWAY_END, NODE_END, port_of
+from .network import CLIENT_MARK, GATEWAY, GATEWAY_END, NODE_END, gateway_rules, port_of
 from .plan import Plan, failures, make_plan, summary
 from .settings import ScenarioError, Settings, read_settings
-from .variables import InventoryHost, variable_problems
+from .variables import TRAITS, InventoryHost, variable_problems
 
 #: Checks that a container runs at the same time, each in a thread.
 _BATCH = 100
@@ -43,19 +43,27 @@ _BATCH = 100
 _TABLE = 100
 #: Lines of a failed playbook that the JUnit file repeats.
 _LAST_LINES = 60
+#: Without sources, apt updates its cache without a network. With the stamp, Ansible reports no change for that.
+_OFFLINE_APT = ("rm -f /etc/apt/sources.list.d/*; : >/etc/apt/sources.list; mkdir -p /var/lib/apt/periodic; "
+                "touch /var/lib/apt/periodic/update-success-stamp")
+_HOW_TO_SKIP = (". If a task cannot work in a container, give it the tag molecule-notest, or add one of its tags to "
+                "skip_tags in settings.yml. If a package is missing, add it to the file packages beside settings.yml")
 
 
 class Scenario:
-    """One scenario of a project. ``molecule`` is the environment that Molecule sets, and ``show`` prints a line."""
+    """One scenario of a project. ``molecule`` is the environment that Molecule sets, and ``show`` prints a line.
 
-    def __init__(self, molecule: Mapping[str, str], show: Callable[[str], None]) -> None:
+    ``skip_tags``: the tags that Molecule skips in this step.
+    """
+
+    def __init__(self, molecule: Mapping[str, str], show: Callable[[str], None], skip_tags: Sequence[str] = ()) -> None:
         if "MOLECULE_SCENARIO_DIRECTORY" not in molecule:
             raise ScenarioError("this playbook is a step of a Molecule scenario. Run: molecule test -s nodenet")
         self._directory, self._project, self._work = (
             Path(molecule[f"MOLECULE_{name}_DIRECTORY"]) for name in ("SCENARIO", "PROJECT", "EPHEMERAL"))
         self._release = molecule.get("NODENET_DEBIAN_RELEASE", "bookworm")
         self._id = hashlib.sha256(bytes(self._directory)).hexdigest()[:8]
-        self._show = show
+        self._show, self._skip_tags = show, skip_tags
         self._cases: list[Case] = []
         self._playbook_output: deque[str] = deque(maxlen=_LAST_LINES)
 
@@ -100,27 +108,29 @@ class Scenario:
         network = [[name, containers[name], description] for name, description in plan.network.items()]
         self._run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
                    write_json(self._work / "network.json", network)])
+        self._exec(containers[GATEWAY], "nft", gateway_rules(plan.network[GATEWAY]))
         for version in GATEWAY_END:
-            self._exec(containers[GATEWAY], "ip", f"-{version}", "rule", "add", "iif", f"cali{CLIENT}",
+            self._exec(containers[GATEWAY], "ip", f"-{version}", "rule", "add", "fwmark", str(CLIENT_MARK),
                        "table", str(_TABLE))
         for node in plan.nodes:
-            self._exec(containers[node.name], "timeout", "120", "sh", "-c",
+            self._exec(containers[node.name], "timeout", "120", "sh", "-c", f"{_OFFLINE_APT}; "
                        "until systemctl is-system-running | grep -qE 'running|degraded'; do sleep 0.2; done")
-        write_json(self._work / "created.json", {"containers": containers, "layout": _layout(plan)})
+        write_json(self._work / "created.json", {"containers": containers, "layout": self._content()})
         return True
 
     def converge(self) -> bool:
         """Run apply or the user's playbook. It has changed something if it says so, or if the rules then differ."""
         (self._work / "converged.json").unlink(missing_ok=True)
         # Other variables can choose other hosts.
-        is_outdated = (self._read("created.json") or {}).get("layout") != _layout(self._plan)
+        is_outdated = (self._read("created.json") or {}).get("layout") != self._content()
         if is_outdated:
             self.create()
         containers = self._read("created.json")["containers"]
         hosts = {node.host: containers[node.name] for node in self._plan.nodes}
         before = [self._exec(container, "rules.py", "print") for container in hosts.values()]
         lists = [EXPECT, *(name for node in self._plan.nodes for name in parts_of(EXPECT, node.variables))]
-        output = self._run_playbook(converge_command(self._settings, self._work, hosts, lists), self._of_repository)
+        output = self._run_playbook(converge_command(self._settings, self._work, hosts, lists, self._skip_tags),
+                                    self._of_repository, _HOW_TO_SKIP if self._settings.playbook else "")
         after = [self._exec(container, "rules.py", "print") for container in hosts.values()]
         write_json(self._work / "converged.json", _digest(self._plan))
         # Molecule reads the recap in the same way.
@@ -136,7 +146,8 @@ class Scenario:
         failed = list(plan.checks.failed)
         for position, node in enumerate(plan.nodes):
             # An earlier run must not decide where a packet goes.
-            self._exec(containers[node.name], "conntrack", "--flush")
+            for name in (node.name, GATEWAY):
+                self._exec(containers[name], "conntrack", "--flush")
             # The client outside sends everything to this node, and packets that the node returns go back to it.
             self._exec(containers[GATEWAY], "ip", "-batch", "-", stdin="".join(
                 f"route replace default via {address} dev {port_of(position)} table {table}\n"
@@ -174,6 +185,11 @@ class Scenario:
         except ValueError as error:
             raise ScenarioError(str(error)) from None
 
+    def _content(self) -> list[Any]:
+        """Return what needs new containers if it changes."""
+        packages = self._directory / "packages"
+        return [*_layout(self._plan), packages.read_text(encoding="utf-8") if packages.is_file() else ""]
+
     def _read(self, name: str) -> Any:
         """Return what an earlier step has written, or None."""
         path = self._work / name
@@ -183,8 +199,9 @@ class Scenario:
         """Return the variables of each host, as Ansible evaluates them. Raises ``ScenarioError`` for wrong ones."""
         path = self._work / "host_variables.json"
         self._run(isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self._settings, self._work, {},
-                                    {"variables_file": str(path)}),
-                  "cannot read the inventory. It is read without network access", variables=self._of_repository)
+                                    {"variables_file": str(path), "molecule_playbook": self._settings.playbook}),
+                  "cannot read the inventory or the playbook. They are read without network access",
+                  variables=self._of_repository)
         hosts: dict[str, InventoryHost] = self._read(path.name)
         path.unlink()
         by_host, by_problem = defaultdict(list), defaultdict(list)
@@ -230,8 +247,8 @@ class Scenario:
             raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def _run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
-        """Run a playbook, print its output as it comes, and return that."""
+    def _run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, advice: str = "") -> str:
+        """Run a playbook, print its output as it comes, and return that. ``advice`` ends the message of a failure."""
         lines = []
         with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, cwd=self._project,
@@ -241,7 +258,7 @@ class Scenario:
                 self._show(f"  | {line.rstrip()}")
         if process.returncode != 0:
             self._playbook_output += (re.sub("\x1b\\[[0-9;]*m", "", line.rstrip()) for line in lines)
-            raise ScenarioError(f"the playbook {argv[-1]} has failed. Its output is above")
+            raise ScenarioError(f"the playbook {argv[-1]} has failed. Its output is above{advice}")
         return "".join(lines)
 
 
@@ -252,5 +269,6 @@ def _layout(plan: Plan) -> list[Any]:
 
 def _digest(plan: Plan) -> str:
     """Return a text that changes with the containers, and with the variables that converge applies to them."""
-    content = [_layout(plan), {node.host: node.variables for node in plan.nodes}]
+    # The traits have parts of files, which the playbook itself can write.
+    content = [_layout(plan), {node.host: {**node.variables, TRAITS: None} for node in plan.nodes}]
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()

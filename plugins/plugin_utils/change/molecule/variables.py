@@ -26,6 +26,8 @@ _ROLES = COLLECTION / "roles"
 DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname")
 #: The key for the templates that have no value yet, for example because they use facts.
 _UNDEFINED = "undefined variables"
+#: The key for all else that the user's own playbook can tell hosts apart by.
+TRAITS = "traits for the playbook"
 
 
 class InventoryHost(TypedDict):
@@ -45,6 +47,11 @@ def _specs() -> dict[str, Any]:
         content = yaml_load((_ROLES / role / "meta/argument_specs.yml").read_text(encoding="utf-8"))
         specs.update(content["argument_specs"]["main"]["options"])
     return {name: spec for name, spec in specs.items() if not name.endswith("_cluster")}
+
+
+def is_read(name: str) -> bool:
+    """Return whether ``read_host`` returns the value of a variable."""
+    return name in DESCRIBING or name in _specs() or is_part(name)
 
 
 def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:

@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.sett
     Settings,
     read_settings,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.variables import TRAITS
 from support.proposals import running_pod
 from support.user_repository import exported_items
 
@@ -153,12 +154,33 @@ def test_hosts_whose_variables_are_not_tested_are_named(settings, cause):
     hosts["work-4"]["node_kube_nat"] = False
     hosts["work-5"]["node_state"] = "absent"
     plan = make_plan(items, {**hosts, "database": {}, "localhost": {}}, Settings(**settings))
+    assert not plan.checks.failed
     assert list(summary(plan))[-4:] == [
         "Hosts whose variables were validated, but not tested with packets:", "  database: no Node in the export",
         f"  work-3: different from work-1 in kube_nat_mode, and left out by {cause}",
         "  work-4, work-5: no rules, because of node_kube_nat or node_state"]
     assert {case.host: case.outcome for case in verify_cases(plan, []) if case.host.endswith(": variables")} == {
         "work-2: variables": "", **{f"{host}: variables": "skipped" for host in plan.hosts.untested}}
+
+
+@pytest.mark.parametrize("difference", [
+    {"policy": "DROP"}, {"play 2 (edge)": {}}, {"id": "off"}, {"id": 8080}, {"id": "172.18.9.1"},
+    {"bmc": {"address": "10.9.0.17", "forward": False}}, {"trusted": "172.18.99.17/32"}])
+def test_other_variables_count_unless_they_identify_a_host(difference):
+    items, hosts = workers(30)
+    for number, (host, variables) in enumerate(hosts.items(), 1):
+        variables[TRAITS] = {"id": number, "fqdn": f"{host}.example.org", "members": list(hosts),
+                             "bmc": {"address": f"10.9.0.{number}", "forward": True},
+                             "trusted": f"172.18.9.{number}/24", "hosts_file": "\n".join(hosts),
+                             "peers": [{"name": peer, "weight": 1} for peer in hosts]}
+    plan = make_plan(items, hosts, Settings())
+    assert len(plan.hosts.same_as) == 28
+    assert not make_plan(items, hosts, Settings(max_hosts=1)).hosts.untested
+    assert "  differences in values that seem to identify a host: bmc, id" in summary(plan)
+    hosts["work-17"][TRAITS].update(difference)
+    plan = make_plan(items, hosts, Settings())
+    assert [node.host for node in plan.nodes] == ["work-1", "work-17"]
+    assert list(make_plan(items, hosts, Settings(max_hosts=1)).hosts.untested) == ["work-17"]
 
 
 def test_a_host_without_rules_gets_no_container():
@@ -215,6 +237,7 @@ def test_a_floating_ip_needs_a_pod_as_far_as_the_export_tells(internal, has_all_
 
 @pytest.mark.parametrize(("variables", "reason"), [
     ({"kube_nat_nodeport_addresses": ["192.0.2.0/24"]}, "none of the Node's addresses 172.18.0.11"),
+    ({"node_state": "absent"}, "the node has ready endpoints of default/"),
     ({"calico_nat_masq_pools": [{"cidr": "10.244.0.0/16"}]}, "are in no pool"),
     ({"calico_nat_floating_ip_mappings": [{"external": "203.0.113.7", "internal": "10.244.2.11"}]}, "a pod of node-2"),
     ({"node_expect": [{"from": "pods", "to": "default/wep", "works": False}]}, "no Service default/wep"),
