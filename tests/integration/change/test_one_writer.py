@@ -35,7 +35,7 @@ def fleet(tmp_path, nft_node):
 
 def recorded(folder):
     results = {path.stem: json.loads(path.read_text()) for path in folder.glob("node1/*.json")
-               if path.stem != "outlook"}
+               if path.stem not in ("outlook", "pins")}
     return {name: [result.get(key) for key in ("changed", "plan_sha256", "remembered")]
             for name, result in results.items()}
 
