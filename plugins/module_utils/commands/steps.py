@@ -78,13 +78,27 @@ class _StepsRun:
         edits, outlook = edits_in(self.results), None
         has_failed = any(step["module"] in MODULE_ORDER and self.results.get(step["name"], _FAILED).get("failed")
                          for step in steps)
+        changing = [step for step in steps if step["name"] in edits]
         if request and not has_failed and (len(edits) > 1 or (request["expectations"] and not edits)):
-            outlook = self._outlook([step for step in steps if step["name"] in edits], request)
+            outlook = self._outlook(changing, request)
+        self._complete(outlook)
+        if request and not has_failed and len(edits) == 1 and request.get("is_summarised"):
+            return self._outlook_of_one(changing[0], request)
+        return outlook
+
+    def _complete(self, outlook: _Result | None) -> None:
+        edits = edits_in(self.results)
         for module, result in self._open_results.items():
             traffic = traffic_of_module(outlook, module) if outlook and module in edits else None
             completed, is_error = outcome_of(partial(result.complete, module, traffic), {})
             self.results[module] = {**completed, **_FAILED} if is_error else completed
-        return outlook
+
+    def _outlook_of_one(self, step: _Step, request: Mapping[str, Any]) -> _Result | None:
+        """Return the outlook for the only module that changes. Its own comparison is enough if it is complete."""
+        traffic = self.results[step["name"]].get("traffic")
+        if not traffic:
+            return None
+        return self._outlook([step], {**request, "compares_all": request["compares_all"] and not traffic["complete"]})
 
     def _outlook(self, changing: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:
         from .outlook import outlook

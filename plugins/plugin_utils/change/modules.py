@@ -30,7 +30,7 @@ from .expected.play_entries import entries_of_play
 from .floating_ips import places_by_objects
 from .gate import Gate
 from .host_export import HostExport
-from .host_record import STORED, HostRecord, StepResult
+from .host_record import STORED, HostRecord, ReviewStage, StepResult
 from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
 from .losses import node_traffic
 from .report.use import name_clients
@@ -132,7 +132,8 @@ class NodeModules:
     def _outlook_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         if any(arguments.get("saves") for arguments in sent.values()):
             return None
-        return {"compares_all": self.needs_verdict, "expectations": self._expectation_request(sent)}
+        return {"compares_all": self.needs_verdict, "expectations": self._expectation_request(sent),
+                "is_summarised": self.record.stage == ReviewStage.OPEN}
 
     def _expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         if not self.traces_paths or not sent:

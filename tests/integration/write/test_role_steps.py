@@ -78,6 +78,7 @@ def test_a_run_without_changes_is_one_execution(tmp_path, nodes, variables):
         has_gate = "node_refuse" in variables and command[0] != "site.yml"
         assert site.executions(*command) == 1 or has_gate, command
         assert not site.run.changed()
+    assert site.executions("site.yml", "--check", calico_nat_floating_ip_mappings=floating(6)) == 1
     if "node_refuse" not in variables:
         assert site.executions("site.yml", calico_nat_floating_ip_mappings=floating(6)) == 2
         assert site.run.count("changed") == {"role": 1}
