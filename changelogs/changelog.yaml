@@ -2062,6 +2062,9 @@ releases:
   0.9.0:
     changes:
       breaking_changes:
+        - Change windows - Expectations are checked more strictly, so run a review
+          and read its ``UNMET`` lines. For a Service with the traffic policy ``Local``,
+          set ``frontend`` to ``load_balancer`` unless each node has an endpoint.
         - Roles - If you have followed the recipe "Add a pool", replace the two networks
           in ``kube_nat_detect_local`` by one that covers both.
         - Roles - Modules with inline data, such as ``calico_nat_masq_pools`` or ``kube_nat_services``,
@@ -2076,12 +2079,25 @@ releases:
           Services get the endpoints of the export. Set ``kube_nat_endpoint_slices``
           to ``[]`` for none.
       bugfixes:
+        - Change windows - A forbidden connection counts as blocked only if its request
+          is dropped or rejected at each address and uplink, or if its Service is
+          not exposed.
+        - Change windows - A port or frontend that vanishes breaks its expectation,
+          and so does the policy ``Local`` without a pod on a host of ``via``.
         - Change windows - A review warns if its objects are older than those of a
           node's last run, and a pinned run is refused unless its plan has shown that.
+        - Change windows - An expectation is met only if its connections also pass
+          the tunnel and the receiving node.
+        - Change windows - If one edit undoes an effect and a later one causes it
+          again, the summary always lists it under the later edit.
+        - Change windows - Pods that are gone or not ready, and disabled pools, no
+          longer stop a first write or a repair after a flush.
         - Change windows - To remove the node ports of an address that has left the
           node is no longer a loss.
         - Change windows - To take over an address and port on which a process of
           the node listens is a loss.
+        - 'Change windows - ``mode: node_cidr`` is shown as it was typed, and is no
+          loss for packets that cannot occur.'
         - Follow - a restore of etcd is also noticed if the API servers are restarted
           one after the other.
         - Follow - after the rollback of a handover from kube-proxy, ``nodenet-follow``
@@ -2095,23 +2111,50 @@ releases:
           effect, because only the first of a family counts.
         - Modules - The warning about saved nftables rules says that the host may
           start without its firewall.
+        - Molecule - A node that masquerades with the address of another node no longer
+          gets the replies.
+        - Molecule - Tasks with the tag ``molecule-notest`` or ``notest``, and plays
+          for a group that the inventory lacks, are skipped.
+        - Molecule - The scenario fails if ``node_state`` is ``absent`` on a node
+          that has ready endpoints.
+        - Molecule - With your own playbook, hosts also get their own container if
+          their plays, groups or other variables differ.
+        - Molecule - Your playbook can no longer use an open shared SSH session, and
+          its tasks on localhost cannot connect to any socket.
+        - Molecule - ``package`` and ``apt`` succeed for installed packages, for which
+          the first run builds a new image.
         - Roles - A check that is cut short names the hosts that it has not reached,
           and is never "no loss".
         - Roles - A later play no longer drops the broken expectation or the gate
           of an earlier one, or doubles the numbers for AWX.
         - Roles - Healing gives node ports to a virtual IP that arrives, and restores
           emptied chains and maps of Services.
+        - Roles - In a check before the first write, the results of Calico's modules
+          no longer repeat the new Services.
         - Roles - With inline data and an export of an older Calico, two modules no
           longer rewrite each other's jump in each run.
         - Roles - ``--check`` makes the review again if a later play has it in ``nodenet_plan``.
         - Roles - ``prerequisites`` warns about a sysctl file that switches forwarding
           off through ``conf.default``.
       minor_changes:
+        - Change windows - A loss names what decides it, and a blocked range the floating
+          IPs and endpoints that it contains.
         - Change windows - A warning that differs only in each host's own value stands
           once in the summary.
+        - Change windows - An expectation that is not met names its client and the
+          pool, blocked range or setting that decides, and reports unknown names in
+          ``via``.
         - Change windows - Beside a pin, the accepted names are printed without codes.
+        - Change windows - Each loss says how many tracked connections use it, and
+          from which pods. Losses in use come first.
         - Change windows - If an unreachable node stops a pinned run, the message
           has the ``--limit`` for the others.
+        - Change windows - Reviews and the gate are faster with many Services, because
+          they trace only one of those that no rule tells apart.
+        - Change windows - The page marks warnings, and shows a floating IP without
+          a pod in red.
+        - Change windows - ``node_expect`` accepts a network in ``from`` and ``to``,
+          ``NODE:PORT``, ``nodes:PORT`` and headless Services.
         - Modules - A task can have ``cluster`` together with inline data, which replaces
           only its own objects.
         - Modules - The review warns if the rules of Services bypass your own DROP
@@ -2123,10 +2166,14 @@ releases:
         for a fleet.
     fragments:
       - 0.9.0.yml
+      - expectation-paths.yml
       - fleet-review.yml
       - follower-after-runs.yml
       - healing-follows-host.yml
       - inline-data.yml
       - lockout.yml
+      - loss-use.yml
+      - molecule-own-playbook.yml
       - older-objects.yml
+      - similar-services.yml
     release_date: '2027-01-02'
