@@ -97,7 +97,8 @@ class ModuleOptions(RunOptions):
         """Return the keyword arguments of ``AnsibleModule``."""
         if not cls.INPUTS:
             return {"argument_spec": cls.argument_spec()}
-        return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [cls.inline_inputs()],
+        inline = cls.inline_inputs()
+        return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [inline] if len(inline) > 1 else [],
                 "required_if": [("state", state, cls.INPUTS, True) for state in _COMPUTING]}
 
     @classmethod
