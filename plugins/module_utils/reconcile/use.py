@@ -112,7 +112,7 @@ class _Tally:
         return path is not None
 
     def _with_port(self, address: int | None, port: int) -> list[_LostPackets]:
-        return [lost for known in {address, None} for lost in self._by_address[known]
+        return [lost for known in dict.fromkeys((address, None)) for lost in self._by_address[known]
                 if contains(lost.packets.destination_port, port)]
 
     def _having(self, address: int) -> frozenset[str]:

@@ -13,13 +13,12 @@ from pathlib import Path
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 #: The borders at which a run loads only the code that it needs. On a node, that code is in memory.
-_IMPORTING_LATE = {"module_utils/reconcile/lockout.py", "module_utils/reconcile/reconcile.py",
-                   "action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py", *(
+_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py", *(
     f"module_utils/{path}.py" for path in (
         "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
         "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback",
-        "agent/taken_over"))}
+        "agent/taken_over", "reconcile/lockout", "reconcile/reconcile"))}
 
 
 def test_imports_are_relative_and_rarely_in_functions():
