@@ -12,8 +12,6 @@ for number in 1 2 3; do
   ip -n "node$number" route add default via 192.0.2.1
   ip netns exec "node$number" sysctl -qw net.ipv4.ip_forward=1
 done
-# The README begins in a checkout, and writes this file before its example.
-touch cluster.nodenet.yml
 # These variables stand for SSH and for the host names.
 ansible-playbook() { command ansible-playbook "$@" -i ~/simulated.yml; }
 ansible() { command ansible "$@" -i ~/simulated.yml; }
