@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 import subprocess
 import sys
@@ -14,6 +15,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile import lockout
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.builders import endpoint_slice, service
+from support.fleet import TOP
 from support.node import node
 from support.site import Site
 
@@ -39,9 +41,9 @@ def host():
         yield created
 
 
-def answers(host, address):
+def answers(host, address, seconds=0.5):
     with host.new_socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_STREAM) as client:
-        client.settimeout(0.5)
+        client.settimeout(seconds)
         return client.connect_ex((address, 22)) == 0
 
 
@@ -68,6 +70,26 @@ def test_only_the_address_and_port_of_ansible_stop_a_floating_ip(host, dataplane
     assert host.module(check=True, keep_reachable={"host": "192.0.2.99", "port": 23}, **options)["traffic"]["losses"]
     assert "192.0.2.99 takes over" in host.module(keep_reachable={"host": "192.0.2.99", "port": 22}, **options)["msg"]
     assert host.module(keep_reachable={"host": "192.0.2.11", "port": 22}, **options)["changed"]
+
+
+@pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
+@pytest.mark.parametrize("cause", ["service", "no endpoints", "floating IP"])
+def test_the_recipe_of_the_guide_gets_a_node_back(host, dataplane, cause):
+    with node() as controller:
+        host.ip("link", "add", "uplink", "up", "type", "veth", "peer", "name", "eth0", "netns", controller.name)
+        host.ip("route", "add", "192.0.2.1/32", "dev", "uplink")
+        controller.ip("address", "add", "192.0.2.1/24", "dev", "eth0")
+        controller.ip("link", "set", "eth0", "up")
+        assert answers(controller, ADDRESSES[0], seconds=10)
+        if cause == "floating IP":
+            host.module(module=floating_ip, dataplane=dataplane,
+                        mappings=[{"external": ADDRESSES[0], "internal": "10.244.1.10"}])
+        else:
+            host.module(mode=dataplane, **inline(git(ADDRESSES[0], *["10.244.1.10"] if cause == "service" else [])))
+        assert not answers(controller, ADDRESSES[0])
+        for command in re.findall(r"(?m)^iptables .*", (TOP / "docs/guide/recipes.md").read_text(encoding="utf-8")):
+            host.exec(*command.split())
+        assert answers(controller, ADDRESSES[0], seconds=10)
 
 
 def test_the_ssh_session_is_found_although_sudo_has_removed_its_variable():
