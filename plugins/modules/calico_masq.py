@@ -2,7 +2,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The module ``metal.nodenet.calico_masq``."""
+"""The module ``metal.nodenet.calico_masq``. The first table of ARCHITECTURE.md shows where its code is."""
 
 from __future__ import annotations
 
