@@ -41,7 +41,7 @@ nav:
       - Recipes: guide/recipes.md
       - Molecule: guide/molecule.md
   - Change windows:
-      - Tutorial: tutorial.md
+      - Try a change window: tutorial.md
       - Change window: runbook.md
       - Run in CI: ci.md
       - Replace kube-proxy: follow.md
