@@ -229,4 +229,6 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
     assert [entry["title"] for entry in fleet.read("reports/review.json")["entries"]] == [
         "kube_nat_allowed_external_ips", "kube_nat_nodeport_addresses", "Service monitoring/grafana", "drift",
         "node node4", "Service shop/api"]
-    assert len(summary.splitlines()) <= 20 and "5 edits and drift, 4 with losses" in summary
+    # Each loss has one more line, which says who uses it.
+    assert summary.count("no recent connections") == 4
+    assert len(summary.splitlines()) - 4 <= 20 and "5 edits and drift, 4 with losses" in summary
