@@ -11,7 +11,7 @@ from __future__ import annotations
 import time
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import clock, guard
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import roll_back_unattended
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal
 from support.calico import everything
@@ -43,6 +43,9 @@ def test_a_jump_back_does_not_extend_a_guard(nft_agent, monkeypatch):
     run(nft_agent, **NEW)
     deadline = guard.read_armed(nft_agent.state).deadline
     jump(monkeypatch, -100)
+    # On a busy node, the timer's first read of the guard's age can be slow. The guard must not end earlier for that.
+    read, delays = clock.read_runtime_file, iter([1])
+    monkeypatch.setattr(clock, "read_runtime_file", lambda name: time.sleep(next(delays, 0)) or read(name))
     nft_agent.node.run_inside(lambda: roll_back_unattended(nft_agent.state, "run-1", lambda _text: None, deadline))
     assert everything(nft_agent.node) == old
     assert time.time() < deadline

@@ -339,7 +339,8 @@ def roll_back_unattended(state_dir: StateDir, run_id: str, log: Log, deadline: f
     if deadline is None:
         return run_to_completion(lambda tell: _try_to_roll_back(state_dir, run_id, None, tell), log)
     armed = _read_armed(state_dir, run_id, deadline)
-    end = clock.uptime() + (armed.remaining if armed else 0)
+    # The clock is read last, so that the wait cannot end before the guard expires.
+    end = (armed.remaining if armed else 0) + clock.uptime()
     return run_to_completion(lambda tell: not _wait_for_deadline(state_dir, run_id, deadline, end)
                              or _try_to_roll_back(state_dir, run_id, deadline, tell), log)
 
