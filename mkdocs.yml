@@ -86,6 +86,6 @@ nav:
   - Develop:
       - Contributing: CONTRIBUTING.md
       - Architecture: architecture.md
-      - Design notes: design-notes.md
-      - Extend and debug: maintaining.md
+      - Design notes: develop/design-notes.md
+      - Extend and debug: develop/extending.md
       - Scenarios: scenarios.md

@@ -1,5 +1,6 @@
 ---
-# The newest tested version is 2.22. DESIGN-NOTES.md lists the private names that a newer one could remove.
+# The newest tested version is 2.22.
+# docs/develop/design-notes.md lists the private names that a newer one could remove.
 requires_ansible: ">=2.18.0"
 action_groups:
   nodenet:

@@ -20,8 +20,7 @@ from mkdocs.structure.files import File, Files
 TOP = Path(__file__).resolve().parents[2]
 #: The path in the site for each page of the checkout that is outside of docs/.
 OUTSIDE = {"CONTRIBUTING.md": "CONTRIBUTING.md", "CHANGELOG.md": "CHANGELOG.md", "molecule/README.md": "scenarios.md",
-           "ARCHITECTURE.md": "architecture.md", "DESIGN-NOTES.md": "design-notes.md",
-           "MAINTAINING.md": "maintaining.md", "README.md": "overview.md",
+           "ARCHITECTURE.md": "architecture.md", "README.md": "overview.md",
            **{path.relative_to(TOP).as_posix(): path.relative_to(TOP).as_posix()
               for path in sorted(TOP.glob("roles/*/README.md"))}}
 #: The present place of each former page of the site, and of each of its sections that is now on another page.
@@ -31,6 +30,7 @@ MOVED = {
     "comparison.md": "checks.md#how-rules-are-compared",
     "compatibility.md": "versions.md#supported-versions",
     "connections.md": "audit.md#real-connections",
+    "design-notes.md": "develop/design-notes.md",
     "diagnosis.md": "checks.md#what-else-an-audit-checks",
     "failures.md": "runbook.md#when-a-change-fails",
     "fleets.md": "audit.md#large-fleets",
@@ -39,6 +39,7 @@ MOVED = {
     "follow-service.md": "follow.md#the-service-nodenet-follow",
     "follow-service.md#health-and-metrics": "roles/follow/README.md#health-and-metrics",
     "install.md": "tutorial.md#install",
+    "maintaining.md": "develop/extending.md",
     "nftables-mode.md": "nftables.md#rules-in-nftables-mode",
     "objects.md": "writing-rules.md#objects-of-the-cluster",
     "objects.md#calicos-api-groups": "controller.md#calicos-api-groups",

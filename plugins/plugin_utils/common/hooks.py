@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The message for a private interface of Ansible that is gone. DESIGN-NOTES.md lists these interfaces."""
+"""The message for a private interface of Ansible that is gone. docs/develop/design-notes.md lists them."""
 
 from __future__ import annotations
 

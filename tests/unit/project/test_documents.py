@@ -32,7 +32,7 @@ _code = re.compile(r"`([^`\n]+)`").findall
 #: Top-level directories. A word that starts with one of them is a path.
 _FOLDERS = ("changelogs/", "docs/", "meta/", "molecule/", "playbooks/", "plugins/", "roles/", "tests/", ".ci/")
 _CHANGELOG_AREAS = ("All", "Change windows", "Diagnosis", "Follow", "General", "Input", "Modules", "Molecule", "Roles")
-_ABOUT_CODE = ("ARCHITECTURE.md", "DESIGN-NOTES.md", "MAINTAINING.md", "CONTRIBUTING.md")
+_ABOUT_CODE = ("ARCHITECTURE.md", "design-notes.md", "extending.md", "CONTRIBUTING.md")
 #: Paths in documents about the code can be relative to one of these directories.
 _INSIDE = ("", "plugins/", "plugins/module_utils/")
 _path = re.compile(r"[\w.-]+(?:/[\w.-]+)*/?").fullmatch

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The controller's code uses no private name of another project that DESIGN-NOTES.md does not list."""
+"""The controller's code uses no private name of another project that docs/develop/design-notes.md does not list."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_no_plugin_imports_the_internal_package_of_ansible():
 
 
 def test_each_private_name_is_listed():
-    section = (TOP / "DESIGN-NOTES.md").read_text().partition("## Private names")[2].partition("\n## ")[0]
+    section = (TOP / "docs/develop/design-notes.md").read_text().partition("## Private names")[2].partition("\n## ")[0]
     used = {name for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
             if "module_utils" not in path.parts for name in private_names(path)}
     assert used - PUBLIC - set(re.findall(r"`(_\w+)`", section)) == set()
