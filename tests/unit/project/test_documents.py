@@ -175,6 +175,12 @@ def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:
     assert all(rule["verbs"] == ["list", "watch"] for rule in role["rules"])
 
 
+def test_the_index_of_field_cases_has_the_numbers_of_the_tests() -> None:
+    names = [name for path in _TOP.glob("tests/**/test_*.py") for name in re.findall(r"def (test_\w+)", _text(path))]
+    numbers = {number for name in names for number in re.findall(r"_f(\d{3})(?=_)", name)}
+    assert set(re.findall(r"\| F(\d+) ", _text(_TOP / "tests/field_cases.md"))) == numbers
+
+
 def test_the_guide_is_short() -> None:
     assert sum(len(_text(path).split()) for path in (_TOP / "README.md", *_TOP.glob("docs/guide/*.md"))) <= 6000
 
