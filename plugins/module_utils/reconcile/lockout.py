@@ -16,12 +16,14 @@ from ..netfilter.rules.addresses import family_of, parse_address
 from ..netfilter.sockets import Listener
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.state import NodeState
-from ..trace.compare.affected import Destination
+from ..trace.compare.affected import AffectedDestinations, Destination
 from ..trace.compare.traffic import RulesChange
+from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import single, union
 from ..trace.model.values import network_ranges, protocol_number
 from .context import RunContext
 from .dataplane import RunPlan
+from .result import UNKNOWN_LOCKOUT
 from .traffic import with_surroundings
 
 #: So many ancestors of a module are searched for its SSH session.
@@ -31,7 +33,7 @@ _MOST_ANCESTORS = 30
 def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, Any]) -> dict[str, str]:
     """Return a reason for each Service or floating IP that would lock Ansible out. ``connection``: the option.
 
-    Outside of check mode, raises ``NetfilterError`` instead.
+    If that is unknown, the subject is ``UNKNOWN_LOCKOUT``. Outside of check mode, raises ``NetfilterError`` instead.
     """
     listeners = _listeners_of_ansible(context.node, connection)
     if not listeners:
@@ -41,12 +43,13 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
     traffic = traffic_of((_to_listeners(with_surroundings(change, context.node), listeners)
                           for change in plan.rules_changes()), plan.service_of)
     port = f"port {listeners[0].port}, on which Ansible reaches the node"
-    if not traffic["complete"]:
-        context.warnings.append(f"the effect on {port}, is unknown: {traffic['unfinished']}")
     reasons = {subject: f"takes over {port}" for change in traffic["changes"] if change.get("host_ports")
                for subject in change.get("entries") or [change["service"].partition(":")[0]
                                                         or change.get("floating_ip") or change["subject"]]}
     texts = [f"{subject} {reason}. Afterwards, only a console could undo that" for subject, reason in reasons.items()]
+    if not traffic["complete"] and _may_concern(plan, listeners):
+        reasons[UNKNOWN_LOCKOUT] = f"the change may take over {port}"
+        texts.append(f"{reasons[UNKNOWN_LOCKOUT]}. Its effect is unknown ({traffic['unfinished']})")
     if reasons and not context.options.check_mode:
         raise NetfilterError(f"{texts[0]}, so this module has written nothing. If this is intended, add "
                              f"{' and '.join(reasons)} to nodenet_accept")
@@ -54,13 +57,29 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
     return reasons
 
 
+def _may_concern(plan: RunPlan, listeners: list[Listener]) -> bool:
+    """Return whether packets to the listeners may meet a changed rule. That needs no trace through the firewall."""
+    try:
+        for change in plan.rules_changes():
+            server = _destination_of(listeners, change.before.family)
+            affected = AffectedDestinations(change.before, change.after, MOST_DESTINATIONS, change.changed_sets)
+            if server.addresses and (any(map(server.overlaps, affected.find())) or not affected.complete):
+                return True
+    except NetfilterError:
+        return True
+    return False
+
+
 def _to_listeners(change: RulesChange, listeners: list[Listener]) -> RulesChange:
-    addresses = union(network_ranges(listener.address) for listener in listeners
-                      if family_of(listener.address) == change.before.family)
-    destination = Destination(addresses, single(protocol_number("tcp")), single(listeners[0].port))
     if not change.surroundings.listeners:
         change = change._replace(surroundings=change.surroundings._replace(listeners=listeners))
-    return change._replace(destinations=[destination])
+    return change._replace(destinations=[_destination_of(listeners, change.before.family)])
+
+
+def _destination_of(listeners: list[Listener], family: str) -> Destination:
+    addresses = union(network_ranges(listener.address) for listener in listeners
+                      if family_of(listener.address) == family)
+    return Destination(addresses, single(protocol_number("tcp")), single(listeners[0].port))
 
 
 def _listeners_of_ansible(node: NodeState, connection: Mapping[str, Any]) -> list[Listener]:

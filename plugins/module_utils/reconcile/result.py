@@ -27,6 +27,8 @@ SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
 #: And ``RunResult.removes_all`` and ``RunResult.lockouts``.
 REMOVES_ALL, LOCKOUTS = "nodenet_removes_all", "nodenet_lockouts"
+#: The subject of a lockout that can be neither shown nor ruled out.
+UNKNOWN_LOCKOUT = "ansible-port"
 #: In the steps of the roles and of apply: the floating IPs of a node before and after the run.
 HELD_ADDRESSES = "nodenet_held_addresses"
 #: And in check mode, the result of ``PlanSummary.own_sha256``.

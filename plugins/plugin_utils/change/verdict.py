@@ -15,6 +15,7 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 from ...module_utils.expectations.results import NodePaths
+from ...module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ...module_utils.text_enum import TextEnum
 from ...module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ..common.report.traffic import Change
@@ -203,7 +204,8 @@ def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
             for subject in change.causes:
                 lost[subject].append(change)
     yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
-    yield from (Harm(Risk.LOSS, subject, (), reason) for subject, reason in evidence.lockouts.items())
+    for subject, reason in evidence.lockouts.items():
+        yield Harm(Risk.UNKNOWN if subject == UNKNOWN_LOCKOUT else Risk.LOSS, subject, (), reason)
     # A gap can hide any effect of any subject.
     yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):

@@ -92,6 +92,25 @@ def test_the_recipe_of_the_guide_gets_a_node_back(host, dataplane, cause):
         assert answers(controller, ADDRESSES[0], seconds=10)
 
 
+def add_rate_limits(host):
+    """Give SSH more conditions than a comparison can evaluate."""
+    for rate in range(100, 1000, 100):
+        host.iptables(*f"-t mangle -A PREROUTING -p tcp --dport 22 -m hashlimit --hashlimit-above {rate}/sec "
+                       f"--hashlimit-name ssh{rate} -j DROP".split())
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_an_unknown_effect_on_the_port_stops_only_a_change_that_can_concern_it(host, mode):
+    add_rate_limits(host)
+    host.module(mode=mode, **inline(git("192.0.2.50", "10.244.1.10")))
+    options = {"mode": mode, "keep_reachable": {"host": ADDRESSES[0], "port": 22}}
+    assert host.module(**options, **inline(git("192.0.2.51", "10.244.1.11")))["changed"]
+    result = host.module(**options, **inline(git(ADDRESSES[0], "10.244.1.10")))
+    assert answers(host, ADDRESSES[0])
+    assert "may take over port 22" in result["msg"]
+    assert "add ansible-port to nodenet_accept" in result["msg"]
+
+
 def test_the_ssh_session_is_found_although_sudo_has_removed_its_variable():
     script = f"from {lockout.__name__} import _ssh_server; print(*_ssh_server())"
     output = subprocess.check_output(["/bin/sh", "-c", 'env -i "$0" -c "$1"; true', sys.executable, script], text=True,
@@ -110,5 +129,21 @@ def test_a_lockout_is_refused_without_a_gate_until_it_is_accepted(tmp_path, way)
         site.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
         site.review().failed("LOSS + Service default/git", "a process of the node loses port 22/tcp")
         assert site.is_refused("on which Ansible reaches the node", "--limit=node1")
+        site.write(*site.printed_option()).ok()
+        assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_an_unknown_effect_on_the_port_is_refused_until_it_is_accepted(tmp_path, way):
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, way)
+        stack.enter_context(site.fleet.nodes["node1"].listen("", 22))
+        add_rate_limits(site.fleet.nodes["node1"])
+        cluster = site.fleet.read("cluster.json")
+        site.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
+        site.review().failed("may take over port 22", "nodenet_accept=ansible-port")
+        assert site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
+        assert site.is_refused("may take over port 22", "--limit=node1")
         site.write(*site.printed_option()).ok()
         assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])

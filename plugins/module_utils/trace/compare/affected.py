@@ -43,6 +43,10 @@ class Destination(NamedTuple):
         """Return whether all packets to the other destination are packets to this one."""
         return all(intersect(mine, theirs) == theirs for mine, theirs in zip(self[:3], other[:3]))
 
+    def overlaps(self, other: Destination) -> bool:
+        """Return whether some packets go to both destinations."""
+        return all(intersect(mine, theirs) for mine, theirs in zip(self[:3], other[:3]))
+
 
 class AffectedDestinations:
     """Compares two rule sets."""
