@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,6 +14,7 @@ from typing import NamedTuple
 
 from ..netfilter.errors import FlowError
 from ..netfilter.kernel.conntrack import FlowPath, working_paths
+from ..trace.compare.affected import Destination, matching
 from ..trace.compare.destinations import is_translated
 from ..trace.compare.difference import TrafficChange
 from ..trace.compare.losses import Failure
@@ -26,6 +28,8 @@ from .outlook_fields import FoundUse, UsedPath
 _SECONDS = 10
 #: So many paths of a family are told apart, and then as many clients. Further connections are only counted.
 _MOST_PATHS = 1000
+#: Selects the rules that are worth parsing.
+_may_translate = re.compile("masquerade|[ds]nat", re.IGNORECASE).search
 
 #: The ``row_key`` of lost connections, with their row.
 LostRow = tuple[str, Row, RowContent]
@@ -66,9 +70,11 @@ def find_use(rows: Sequence[LostRow]) -> FoundUse:
 
 
 def _tracks_connections(rules: RulesChange) -> bool:
-    """The kernel tracks connections only while a rule needs that."""
-    return any("MASQUERADE" in rule.upper() or "NAT " in rule.upper()
-               for model in rules.before.models.values() for texts in model.chains.values() for rule in texts)
+    """The kernel tracks connections only while a rule needs that. One that translates addresses does."""
+    candidates = ((model, rule) for model in rules.before.models.values() for chain in model.chains.values()
+                  for rule in chain if _may_translate(rule))
+    return any(branch.new_source or branch.original
+               for model, rule in candidates for branch in matching(model, rule, Destination()))
 
 
 def _lost_packets(key: str, row: Row, content: RowContent) -> Iterator[_LostPackets]:

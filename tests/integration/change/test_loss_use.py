@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduc
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.fleet import Fleet
+from support.node import node
 from support.planning import ForkedModules
 from support.window_network import CLIENT, FAR, NODES, WindowNetwork
 
@@ -137,6 +138,23 @@ def test_a_limit_never_reads_as_no_use(nodes, monkeypatch, limit, text):
     nodes.connect("pod1-244", "10.96.0.2", 2)
     monkeypatch.setattr(use, limit, 0)
     assert uses(nodes.review(web=[])) == [("Service shop/web", text)]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("rule", "text"), [
+    ("-m comment --comment no-masquerade -j ACCEPT",
+     "the use on node1 is unknown: the node may not track connections yet"),
+    ("-j MASQUERADE", "no recent connections")])
+def test_an_empty_table_shows_no_use_only_if_a_rule_needs_tracking(tmp_path, rule, text):
+    with node() as host:
+        host.add_interface("eth0", ["192.0.2.11/24"])
+        host.iptables("-t", "nat", "-A", "POSTROUTING", "-s", "172.17.0.0/16", *rule.split())
+        old, new = (ForkedModules(host, {"service_loop_block": {
+            "cidrs": cidrs, "backend": "nft", "state_dir": str(tmp_path / "state"), "remember": True}})
+            for cidrs in (["10.96.0.0/12"], ["10.96.0.0/12", "192.0.2.0/24"]))
+        old.results(check=False)
+        new.plan().record(str(tmp_path / "results"), "node1", Gate(["losses"]))
+    assert uses(read_fleet(tmp_path / "results", ["node1"], {})) == [("blocked range 192.0.2.0/24", text)]
 
 
 def test_each_loss_has_its_reason(nodes):
