@@ -37,10 +37,10 @@ def main(arguments: dict[str, Any], name: str = "kube_nat_chains") -> dict[str, 
     scripts: list[str] = []
     run = Nft.run
 
-    def recorded_run(self: Nft, script: str) -> None:
+    def recorded_run(self, script, warn=None):
         if script:
             scripts.append(script)
-        run(self, script)
+        run(self, script, warn)
 
     Iptables.restore = recorded_restore
     Nft.run = recorded_run
