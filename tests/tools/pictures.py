@@ -47,11 +47,17 @@ def main(arguments: list[str]) -> int:
     for source in sorted(IMAGES.glob("*.dot")):
         subprocess.run(["dot", "-Tsvg", "-o", str(source.with_suffix(".svg")), str(source)], check=True)
     if not arguments:
-        for scene in (_wrong_rule, _firewall, _kernel_settings, _lost_tunnel, _switch):
+        for scene in (_plan, _wrong_rule, _firewall, _kernel_settings, _switch):
             with ExitStack() as cleanup:
                 folder = Path(cleanup.enter_context(TemporaryDirectory(prefix="nodenet-")))
                 scene(folder, cleanup)
     return 0
+
+
+def _plan(folder: Path, _cleanup: ExitStack) -> None:
+    """The refused plan of ``make demo``, whose last line is the path of the page."""
+    output = subprocess.check_output(["make", "--no-print-directory", "demo", f"TMPDIR={folder}"], cwd=TOP, text=True)
+    _screenshot(Path(output.splitlines()[-1]), "plan", "h1", "nav")
 
 
 def _wrong_rule(folder: Path, cleanup: ExitStack) -> None:
@@ -109,15 +115,6 @@ def _kernel_settings(folder: Path, cleanup: ExitStack) -> None:
     _print_result(_explain(fleet, "default/ingress", False).failed("Not always"))
     cluster.run("node2", "sysctl -qw net.ipv4.ip_forward=1; ip xfrm policy add dst 10.244.2.0/24 dir fwd action block")
     _print_result(_explain(fleet, "default/web2", True).failed("XfrmInPolBlock"))
-
-
-def _lost_tunnel(folder: Path, cleanup: ExitStack) -> None:
-    """The tunnel of node3 is gone, with its routes."""
-    cluster, fleet = _flannel(folder, cleanup)
-    cluster.run("node3", "ip link delete flannel.1")
-    _print_result(fleet.playbook("verify").failed("tunnel-missing"))
-    cluster.add_routes(3)
-    _print_result(fleet.playbook("verify").ok())
 
 
 def _switch(folder: Path, cleanup: ExitStack) -> None:
