@@ -1,7 +1,6 @@
 ---
-# Answers "why can't X reach Y". Follows a connection from a source to a destination over all nodes on its path, and
-# back. Prints the answer, the deciding rule and the fix, or what a yes did not check, and draws the path in
-# explain.html. Reads only the nodes on the path, and changes nothing on them. Fails unless the answer is yes.
+# Follows a connection over all nodes on its path, and says what stops it. Changes nothing on them, and fails unless
+# the answer is Yes. See docs/explain.md.
 #
 #   ansible-playbook -i cluster.nodenet.yml metal.nodenet.explain -e source=shop/cart-7d9f -e destination=default/web
 #

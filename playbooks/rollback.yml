@@ -1,8 +1,5 @@
 ---
-# Undoes one run of apply.yml, confirmed or not. All nodes that it has changed return at once to their old
-# rules, with the endpoints of that time, except on a followed node: see docs/follow.md.
-# If that would also undo later changes of a role or a task, it stops, unless
-# you name the run. After an apply that has failed before it armed a guard, it changes nothing.
+# Undoes one run of apply.yml, confirmed or not.
 # See docs/runbook.md#roll-back-or-remove.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback

@@ -16,7 +16,7 @@ description:
   - Files, processes and users are those of the controller. A file that a task copies to the host is copied on the
     controller.
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 version_added: 0.1.0
 options:
   netns:

@@ -152,7 +152,7 @@ options:
     type: dict
   blanks:
     description:
-      - The places in the task or in the variables of a role that have null or an empty text.
+      - The places in the task or in the variables of a role that have null or an empty string.
       - The module's action plugin sets this option. Do not set it in a task.
     type: list
     elements: dict
@@ -170,15 +170,15 @@ attributes:
     description: Supports being used with the C(async) keyword.
     support: none
 notes:
-  - Null means that an option or a field is not set. The task fails before it writes if a null or an empty text, at any
-    depth, replaces a value of the last run and so removes or changes a rule. A limit that loses its value fails the
+  - Null means that an option or a field is not set. The task fails before it writes if a null or an empty string, at
+    any depth, replaces a value of the last run and so removes or changes a rule. A limit that loses its value fails the
     task even if no rule changes. To make such a change, leave the option or field out. A null that the last run had,
     too, keeps its meaning.
-  - An empty text is a value where Kubernetes stores one, such as the name of a port or the value of a label. In a
+  - An empty string is a value where Kubernetes stores one, such as the name of a port or the value of a label. In a
     cluster file, null means what it means to the API server, so the field is not set.
-  - C([]) is a list without items, so it removes all entries of that list. There are exceptions. For C(cluster) and
+  - C([]) is an empty list, so it removes all entries. There are exceptions. For C(cluster) and
     O(families) it means not set, and with C(nodeport_addresses=[]) all addresses accept connections to node ports.
-  - An empty text as a list, and null as an item of a list, are errors.
+  - An empty string as a list, and null as an entry of a list, are errors.
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend, and C(ipset) for the sets of Calico. For
@@ -284,7 +284,7 @@ traffic:
     - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
       effect, see O(refuse), and C(losses) the number of those with C(loss).
     - C(changes) has the first 100 changes, the losses first. The C(subject) of a change is its service,
-      or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
+      or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
     - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
       do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
       C(affinity) is true if clients keep their endpoint.

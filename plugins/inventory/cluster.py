@@ -24,11 +24,11 @@ description:
     role, C(zone_eu_1a) for a zone, C(node_ready) and C(node_not_ready) for the condition C(Ready), and C(kubelet_1_36)
     for the minor version of the kubelet. Characters that Ansible does not allow in group names are replaced by
     underscores.
-  - A text in O(compose) is an expression. Any other value, such as V(false) or a number, is used as it is.
+  - A string in O(compose) is an expression. Any other value, such as V(false) or a number, is used as it is.
   - Names and labels in the cluster are never evaluated as templates.
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 extends_documentation_fragment:
   - constructed
   - inventory_cache

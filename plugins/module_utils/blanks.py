@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A blank is a null or an empty text in the input of a module. This file puts back what an earlier run had there."""
+"""A blank is a null or an empty string in the input of a module. This file puts back what an earlier run had there."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Blank(NamedTuple):
 
     def describe(self) -> str:
         """Return the beginning of a sentence about it."""
-        return f"{self.name} is {'null' if self.is_null else 'an empty text'}"
+        return f"{self.name} is {'null' if self.is_null else 'an empty string'}"
 
 
 def read_blanks(items: Sequence[Mapping[str, Any]] | None) -> list[Blank]:
@@ -58,7 +58,7 @@ def read_blanks(items: Sequence[Mapping[str, Any]] | None) -> list[Blank]:
 
 
 def is_blank(value: object) -> bool:
-    """Return whether a value is null, or a text with nothing but white space."""
+    """Return whether a value is null, or a string with nothing but white space."""
     return value is None or (isinstance(value, str) and not value.strip())
 
 

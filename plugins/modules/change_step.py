@@ -11,7 +11,7 @@ module: change_step
 short_description: Check the variables of a playbook, or review the changes of a role
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Warns about misspelled variables of the collection, and fails if C(nodenet_hosts) is set where it has no effect.
   - Prints the summary with which the roles end in check mode.

@@ -10,7 +10,7 @@ module: cluster_snapshot
 short_description: Read the objects of a cluster once, check them, and save them for the other modules
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Reads Kubernetes objects from a file, from the API server or from a list, and writes them to a file for the option
     O(metal.nodenet.kube_nat_chains#module:cluster) of the other modules. The file contains only the fields that the

@@ -11,7 +11,7 @@ module: collect_archive
 short_description: Save a cluster and the states of its nodes in one archive
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Writes the archive of the playbook C(metal.nodenet.collect), from which C(verify) and C(explain) work without access
     to the cluster and its nodes.

@@ -11,7 +11,7 @@ module: commit_guard
 short_description: Roll back changes on a node unless they are confirmed in time
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Protects a node from changes that make it unreachable. Arm a guard before a change and confirm it after you have
     tested the node. If the confirmation does not arrive in time, the node restores the previous rules by itself.

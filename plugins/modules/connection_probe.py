@@ -11,7 +11,7 @@ module: connection_probe
 short_description: Open one connection from a node or from one of its pods
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Opens a TCP connection and closes it without data, or sends one UDP datagram and waits for a reply. The datagram is
     a DNS query for port 53, and a line break for other ports.

@@ -11,7 +11,7 @@ module: explain_step
 short_description: Do one step of the playbook explain
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Follows a connection from a source to a destination, as far as the nodes on its path have been read. It returns the
     hosts to read next. If there are none, a step without O(read) prints the answer and writes a page.

@@ -11,7 +11,7 @@ module: floating_ip
 short_description: Forward external addresses to pods like Calico's Felix
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Creates the chains C(cali-fip-dnat) and C(cali-fip-snat) in the table nat, for IPv4 and IPv6. Packets to an external
     address (floating IP) are forwarded to its pod. This includes packets from the node itself and from the pod.
@@ -234,7 +234,7 @@ traffic:
     - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
       effect, see O(refuse), and C(losses) the number of those with C(loss).
     - C(changes) has the first 100 changes, the losses first. The C(subject) of a change is its service,
-      or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
+      or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
     - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
       do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
       C(affinity) is true if clients keep their endpoint.

@@ -11,7 +11,7 @@ module: follow_configuration
 short_description: Check the options and credentials of the role follow
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - The role C(metal.nodenet.follow) runs this on the controller, before it writes anything.
   - Refuses invalid options, warns if the credentials can write to the cluster, and returns the configuration of a node.

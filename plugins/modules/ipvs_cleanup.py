@@ -11,7 +11,7 @@ module: ipvs_cleanup
 short_description: Remove what kube-proxy's IPVS mode has left on a node
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Removes kube-proxy's virtual servers, the interface C(kube-ipvs0), and the chains and sets of IPVS mode. Virtual
     servers of other programs stay, and so do chains and sets that their rules use. Sysctls do not change.

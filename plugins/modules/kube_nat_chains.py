@@ -11,7 +11,7 @@ module: kube_nat_chains
 short_description: Program Kubernetes services into iptables or nftables like kube-proxy
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Creates the rules that kube-proxy in iptables mode creates for the same Services and EndpointSlices, in the tables
     nat, filter and mangle, for IPv4 and IPv6.
@@ -74,7 +74,7 @@ options:
       - C(addressType) is V(IPv4) or V(IPv6), and is required.
       - C(ports) is a list. In each, C(name) and C(protocol) must be those of a port of the Service, and C(port) is the
         port of the pods. If the port of the Service has no name, C(name) must be an empty string.
-      - C(endpoints) is a list with one item for each pod. C(addresses) is a list with the address of the pod.
+      - C(endpoints) is a list with one entry for each pod. C(addresses) is a list with the address of the pod.
         C(nodeName) is its node, which the traffic policy V(Local) needs. C(conditions) can have C(ready), C(serving)
         and C(terminating), and by default the pod is ready. C(hints) can have C(forZones) and C(forNodes).
     type: list
@@ -392,7 +392,7 @@ traffic:
     - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
       effect, see O(refuse), and C(losses) the number of those with C(loss).
     - C(changes) has the first 100 changes, the losses first. The C(subject) of a change is its service,
-      or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
+      or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
     - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
       do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
       C(affinity) is true if clients keep their endpoint.

@@ -11,7 +11,7 @@ module: nftables_readiness
 short_description: List what changes when kube-proxy switches to nftables mode
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - The default mode of kube-proxy changes from iptables to nftables in Kubernetes 1.40. Some traffic is treated
     differently then. This module lists the services of the cluster and the properties of the node for which the switch

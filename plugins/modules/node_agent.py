@@ -11,7 +11,7 @@ module: node_agent
 short_description: Install the agent that restores a node's rules after a reboot or a flush
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Installs the node agent, a single Python file that contains the code of the modules and runs without Ansible. It is
     copied only to nodes that do not have this version.

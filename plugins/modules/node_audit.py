@@ -11,7 +11,7 @@ module: node_audit
 short_description: Compare all rules of a node with the cluster
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Compares a node with the rules that kube-proxy and Calico's Felix would write, and returns findings. It also checks
     whether other rules, routes or sysctls break services.

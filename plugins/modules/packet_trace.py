@@ -11,7 +11,7 @@ module: packet_trace
 short_description: Show which rules a packet meets, and where it arrives
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Follows a request and its reply through a node, and returns each rule that they meet, why the rule matched or did
     not, and where they arrive. It sends no packet and changes nothing.

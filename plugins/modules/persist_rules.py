@@ -11,7 +11,7 @@ module: persist_rules
 short_description: Do the work of the role persistence
 version_added: 0.3.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Manages the node agent of M(metal.nodenet.node_agent) together with the systemd units that run it.
   - This is the task of the role C(metal.nodenet.persistence). Use the role, whose page has the details. Messages name

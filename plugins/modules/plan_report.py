@@ -11,7 +11,7 @@ module: plan_report
 short_description: Summarise the changes on all nodes in one table
 version_added: 0.1.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Reads the results that the modules of this collection recorded for each host, and prints a table with one line for
     all hosts with the same changes. If connections would be dropped, rejected or no longer masqueraded, another line

@@ -11,7 +11,7 @@ module: prepare_node
 short_description: Do the work of the role prerequisites
 version_added: 0.3.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - Installs missing packages, loads the kernel module C(br_netfilter), and sets sysctls now and at boot.
   - This is the task of the role C(metal.nodenet.prerequisites). Use the role, whose page has the details. Messages name

@@ -11,7 +11,7 @@ module: run_code
 short_description: Run another module of the collection on a node
 version_added: 0.6.0
 author:
-  - the metal.nodenet authors (@metal-nodenet)
+  - the metal.nodenet authors (!UNKNOWN)
 description:
   - The action plugins of the other modules use it, so that Ansible packs one small module instead of many large ones.
     You cannot use it in a task.

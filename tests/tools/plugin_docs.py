@@ -45,8 +45,6 @@ PUBLIC = {WRITING: ("kube_nat_chains", "calico_masq", "floating_ip", "service_lo
           FILTERS: ("compact_hosts", "differing_hosts", "node_hosts", "read_plan")}
 INTERNAL_NOTE = "The collection's playbooks and roles run these steps. You do not need them in your own."
 #: The description of an option has this sentence if the page leaves the option out.
-#: Only the first of these pages describes the options that they share.
-CALICO_PAGE, *OTHER_CALICO_PAGES = "floating_ip", "calico_masq", "service_loop_block", "calico_host_ips"
 NOT_FOR_TASKS = "Do not set it in a task."
 _documentation = re.compile(r'^DOCUMENTATION = r"""(.*?)"""', re.DOTALL | re.MULTILINE)
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
@@ -120,12 +118,11 @@ def _pages() -> Iterator[tuple[Path, str]]:
         for name in names:
             texts, code_file = (TOP / "plugins" / code / f"{name}.{suffix}" for suffix in ("yml", "py"))
             source = texts if texts.exists() else code_file
-            page = _page(kind, name, documented[NAMESPACE + name], source.relative_to(TOP),
-                         documented[NAMESPACE + CALICO_PAGE]["doc"]["options"] if name in OTHER_CALICO_PAGES else {})
+            page = _page(kind, name, documented[NAMESPACE + name], source.relative_to(TOP))
             yield TOP / "docs" / folder / f"{name}.md", page
 
 
-def _page(kind: str, name: str, found: dict[str, Any], source: Path, elsewhere: dict[str, Any]) -> str:
+def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
     doc = found["doc"]
     parts = [MARK.format(source=source), f"# {NAMESPACE}{name} ({kind})", _sentence(doc["short_description"])]
     if kind in ("module", "filter") and _section_of(name) == INTERNAL:
@@ -140,7 +137,7 @@ def _page(kind: str, name: str, found: dict[str, Any], source: Path, elsewhere: 
         "Example": [_yaml_block(example)] if example else [],
         "Input and options" if kind == "filter" else "Options": list(_options(own)) or ["None."],
         "Details": details,
-        "Shared options": list(_shared_options(shared, elsewhere)),
+        "Shared options": list(_options(shared)),
         "More examples": list(map(_yaml_block, more_examples)),
         "Requirements": [_list(doc.get("requirements", []))],
         "Attributes": [_attributes(doc["attributes"])] if doc.get("attributes") else [],
@@ -153,15 +150,6 @@ def _page(kind: str, name: str, found: dict[str, Any], source: Path, elsewhere: 
         if any(blocks):
             parts += [f"## {title}", *blocks]
     return "\n\n".join(parts) + "\n"
-
-
-def _shared_options(options: dict[str, Any], elsewhere: dict[str, Any]) -> Iterator[str]:
-    """Yield the options, with only a link for those that are the same in ``elsewhere``, on ``CALICO_PAGE``."""
-    same = [name for name, option in options.items() if elsewhere.get(name) == option]
-    if same:
-        links = ", ".join(f'<a id="{name}"></a>[`{name}`]({CALICO_PAGE}.md#{name})' for name in same)
-        yield f"These are the same as for `{CALICO_PAGE}`: {links}."
-    yield from _options({name: option for name, option in options.items() if name not in same})
 
 
 def _yaml_block(text: str) -> str:

@@ -59,11 +59,11 @@ def given_value(name: str, value: Any) -> Any:
 
 
 def blank_warning(name: str, value: Any) -> str:
-    """Return a warning for a null that can weaken a run, or for an empty text that counts as not set."""
+    """Return a warning for a null that can weaken a run, or for an empty string that counts as not set."""
     variable = VARIABLES[name]
     if not is_blank(value):
         return ""
-    start = f"{name} is {'null' if value is None else 'an empty text'}, so it counts as not set"
+    start = f"{name} is {'null' if value is None else 'an empty string'}, so it counts as not set"
     if not variable.protects and not variable.is_gate:
         return f"{start}. Give it a value, or remove it" if value is not None and name in PLAYBOOK_VARIABLES else ""
     if variable.default is not None:
@@ -97,10 +97,10 @@ def _text(name: str, value: Any) -> str:
                 return str(value)
         raise _wrong(name, value, variable.form.description)
     if is_blank(value):
-        raise ValueError(f"{name} {'is' if variable.type in ('str', 'path') else 'has'} an empty text or null. Give it "
-                         "a value, or remove it")
+        raise ValueError(f"{name} {'is' if variable.type in ('str', 'path') else 'has'} an empty string or null. "
+                         "Give it a value, or remove it")
     if isinstance(value, (bool, list, tuple, Mapping)):
-        raise _wrong(name, value, "a path" if variable.type.startswith("path") else "a text")
+        raise _wrong(name, value, "a path" if variable.type.startswith("path") else "a string")
     return str(value)
 
 
@@ -112,7 +112,7 @@ def _path(name: str, value: Any) -> str:
 
 def _paths(name: str, value: Any) -> list[str]:
     if is_blank(value):
-        raise ValueError(f"{name} is an empty text. Give it a path, or remove it")
+        raise ValueError(f"{name} is an empty string. Give it a path, or remove it")
     if isinstance(value, str):
         value = [value] if os.path.exists(os.path.expanduser(value)) else value.split(",")
     if not isinstance(value, list) or not all(isinstance(path, str) and not is_blank(path) for path in value):

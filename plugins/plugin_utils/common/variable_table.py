@@ -139,7 +139,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_node_networks": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
                                               harmless=_CHECKS_OBJECTS, form=_NETWORK),
     "nodenet_overlaps": PlaybookVariable("str", _READ_CLUSTER, {
-        "plan": "what to do if they overlap: fail, warn or ignore"},
+        "plan": "what to do if they overlap"},
         _SNAPSHOT_OPTIONS["overlaps"]["default"], protects=True, harmless=_CHECKS_OBJECTS,
         choices=_SNAPSHOT_OPTIONS["overlaps"]["choices"]),
 
@@ -216,10 +216,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "source": PlaybookVariable("str", "explain", {
         "explain": "a pod as NAMESPACE/NAME, the name of a node, or an address"}, may_be_empty=True),
     "destination": PlaybookVariable("str", "explain", {
-        "explain": "a Service or a pod as NAMESPACE/NAME or NAMESPACE/NAME:PORT, with the name or number of a port. "
-                   "The prefix pod/ selects the pod if a Service has the same name. Or ADDRESS:PORT, with an IPv6 "
-                   "address in brackets. Or DNS-NAME:PORT, which the source resolves. A number can have a protocol, "
-                   "as in 53/udp"}, may_be_empty=True),
+        "explain": "a Service, a pod, an address or a name in DNS. See docs/explain.md#source-and-destination"},
+        may_be_empty=True),
     "service": PlaybookVariable("str", "explain", {"explain": "another name for destination"}, may_be_empty=True),
     "nodenet_frontend": PlaybookVariable("str", "explain", {
         "explain": "for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them"},

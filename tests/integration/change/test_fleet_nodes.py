@@ -80,7 +80,7 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     site.set(**CALICO, **GATE)
     site.review().ok()
     new, *others = heads(site)
-    assert new == ("+", "node node3", "first rules for 5 Services and 3 entries of Calico", ["node3"])
+    assert new == ("+", "node node3", "first rules for 5 Services and 3 Calico entries", ["node3"])
     assert [hosts for *_head, hosts in others] == [["node1", "node2"]]
     assert saved(site)["verdict"]["result"] == "no loss"
     assert "Not read because of --limit: 2 hosts" in site.review("--limit=node3").ok().stdout

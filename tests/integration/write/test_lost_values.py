@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A null or an empty text, at any depth, never removes an entry and never lifts a restriction."""
+"""A null or an empty string, at any depth, never removes an entry and never lifts a restriction."""
 
 from __future__ import annotations
 
@@ -361,7 +361,7 @@ def test_the_api_server_has_null_for_no_endpoints(role):
     ("floating_ip", {"mappings": [FIRST]}, {"mappings": [SECOND], "exclusive": None}, "exclusive is null"),
     ("floating_ip", {"mappings": [FIRST, SECOND]}, {"mappings": [SECOND], "exclusive": None, "state": "absent"},
      "exclusive is null"),
-    ("service_loop_block", {"cidrs": ["10.96.0.0/12"]}, {"cidrs": [""]}, "cidrs[0] is an empty text"),
+    ("service_loop_block", {"cidrs": ["10.96.0.0/12"]}, {"cidrs": [""]}, "cidrs[0] is an empty string"),
     ("service_loop_block", {"cidrs": ["10.96.0.0/12"]}, {"cidrs": ["10.96.0.1/12"]},
      "cidrs[0]: '10.96.0.1/12' has host"),
     ("service_loop_block", {"cidrs": ["10.96.0.0/12"]},

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Each variable of each playbook gets null, an empty text and wrong values. None crashes or is ignored."""
+"""Each variable of each playbook gets null, an empty string and wrong values. None crashes or is ignored."""
 
 from __future__ import annotations
 
@@ -87,9 +87,9 @@ def test_an_empty_text_is_an_error_or_gets_a_warning(playbook, warnings):
             continue
         check_playbook_values(variables)
         assert resolve(variables, name) == resolve(play(playbook, {}), name)
-        # The empty text is the default of the others, in their role or module.
+        # The empty string is the default of the others, in their role or module.
         if name.startswith("nodenet_"):
-            assert warnings.pop().startswith(f"{name} is an empty text")
+            assert warnings.pop().startswith(f"{name} is an empty string")
 
 
 @pytest.mark.parametrize("playbook", ["plan", "apply"])

@@ -31,8 +31,8 @@ def test_another_type_is_an_error(value: str) -> None:
 
 
 @pytest.mark.parametrize(("cluster", "user", "message"), [
-    ("certificate-authority: no", "", "certificate-authority: False is not a text"),
-    ("proxy-url: []", "", "proxy-url: .. is not a text"), ("", "as: no", "user u: as: False is not a text"),
+    ("certificate-authority: no", "", "certificate-authority: False is not a string"),
+    ("proxy-url: []", "", "proxy-url: .. is not a string"), ("", "as: no", "user u: as: False is not a string"),
     ("", "exec: {command: x, provideClusterInfo: 'false'}", "provideClusterInfo: 'false' is not a boolean")])
 def test_other_settings_are_not_dropped_or_switched_on(cluster: str, user: str, message: str) -> None:
     with pytest.raises(ClusterFileError, match=message):

@@ -83,7 +83,7 @@ class _Fields(NamedTuple):
     def text(self, name: str) -> str:
         value = self.values.get(name) or ""
         if not isinstance(value, str):
-            raise StateError(f"{self.path}: {name}: {short_repr(value)} is not a text")
+            raise StateError(f"{self.path}: {name}: {short_repr(value)} is not a string")
         return value
 
     def number(self, name: str, default: float) -> float:

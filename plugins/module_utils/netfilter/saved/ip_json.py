@@ -39,10 +39,10 @@ class Entry:
         return InputError(f"cannot be read: {key} of {self._place} {problem}")
 
     def text(self, key: str, default: str | None = "") -> str:
-        """Return a text. Without a default, the field is required."""
+        """Return a string. Without a default, the field is required."""
         value = self.fields.get(key, default)
         if not isinstance(value, str) or not value.isprintable():
-            raise self.invalid(key, "a text")
+            raise self.invalid(key, "a string")
         return value
 
     def number(self, key: str, default: int | None = 0, most: int = 0xFFFFFFFF) -> int:
@@ -59,10 +59,10 @@ class Entry:
         return self.fields.get(key, False) not in (False, "off")
 
     def words(self, key: str) -> list[str]:
-        """Return a list of texts."""
+        """Return a list of strings."""
         value = self.fields.get(key, [])
         if not isinstance(value, list) or not all(isinstance(word, str) for word in value):
-            raise self.invalid(key, "a list of texts")
+            raise self.invalid(key, "a list of strings")
         return value
 
     def address(self, *keys: str) -> str:

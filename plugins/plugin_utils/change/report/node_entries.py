@@ -56,7 +56,7 @@ def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks
     for (services, entries), its_hosts in alike.items():
         harmful = {host: _harmful(hosts[host]) for host in its_hosts}
         detail = f"first rules for {counted_as(services, 'Service', 'Services')}"
-        detail += f" and {counted_as(entries, 'entry', 'entries')} of Calico" if entries else ""
+        detail += f" and {counted_as(entries, 'Calico entry', 'Calico entries')}" if entries else ""
         warnings = [f"{entry.title}: {warning}" for entry in first_entries
                     if not set(entry.hosts).isdisjoint(its_hosts) for warning in entry.warnings]
         effects = effect_lines([row for rows in harmful.values() for row in rows], its_hosts)

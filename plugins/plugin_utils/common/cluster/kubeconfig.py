@@ -62,12 +62,12 @@ class KubeContext(NamedTuple):
         try:
             if content := base64.b64decode(data).decode() if data else Path(path).read_text(encoding="utf-8"):
                 return content
-            problem = f"{field}-data is not a text in Base64" if data else f"the file in {field} is empty"
+            problem = f"{field}-data is not a string in Base64" if data else f"the file in {field} is empty"
         except OSError as error:
             # The value can be a key instead of its path.
             problem = f"the file in {field} cannot be read: {error.strerror}"
         except (ValueError, TypeError):
-            problem = f"{field}-data is not a text in Base64" if data else f"{field} is not the path of a text file"
+            problem = f"{field}-data is not a string in Base64" if data else f"{field} is not the path of a text file"
         raise ClusterFileError(f"kubeconfig {self.title}: {problem}")
 
     def options(self) -> dict[str, Any]:
@@ -135,7 +135,7 @@ def _with_checked_types(context: KubeContext) -> KubeContext:
     for subject, entry in ((of_cluster, context.cluster), (of_user, context.user)):
         for field in _TEXTS:
             if entry.get(field) not in (None, "") and not entry[field]:
-                raise ClusterFileError(f"{subject}: {field}: {short_repr(entry[field])} is not a text")
+                raise ClusterFileError(f"{subject}: {field}: {short_repr(entry[field])} is not a string")
     user = context.user
     if user.get("exec"):
         user = {**user, "exec": _with_switch(user["exec"], "provideClusterInfo", of_user)}
@@ -146,7 +146,7 @@ def _with_switch(entry: dict[str, Any], field: str, subject: str) -> dict[str, A
     value = entry.get(field)
     if value is None or isinstance(value, bool):
         return entry
-    # kubectl reads n as false, and PyYAML as a text.
+    # kubectl reads n as false, and PyYAML as a string.
     if value in ("n", "N"):
         return {**entry, field: False}
     # A longer value can be a credential in the wrong line.

@@ -133,7 +133,7 @@ def test_a_base_is_never_empty_by_mistake(tmp_path, base, message):
 @pytest.mark.parametrize(("variables", "message"), [
     ({"nodenet_proposed_base": "a", "nodenet_proposed_deletions": "b"}, "_base is set, but nodenet_proposed is not"),
     ({"nodenet_proposed_namespace": "store"}, "_namespace is set, but nodenet_proposed is not"),
-    ({"nodenet_proposed": "a", "nodenet_proposed_base": ""}, "_base is an empty text")])
+    ({"nodenet_proposed": "a", "nodenet_proposed_base": ""}, "_base is an empty string")])
 def test_variables_that_would_be_ignored(variables, message):
     with pytest.raises((ValueError, AnsibleActionFail), match=message):
         manifest_sources(Variables(variables, Templar(None, variables)))
