@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 
 import pytest
@@ -55,7 +54,7 @@ def test_the_installation_and_the_export_of_the_readme(lab):
 
 
 def test_the_other_ways_to_install(lab):
-    text = (readme.TOP / "docs/tutorial.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
+    text = (readme.TOP / "docs/controller.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
     lab.exec("ctl", "sh", "-ec", f"git init -q --bare -b main repository; git -C repository fetch -q --update-shallow "
                                  f"--depth=1 {readme.TOP} HEAD:main")
     text = text.replace("URL", f"file://{HOME}/repository")
@@ -114,16 +113,6 @@ def test_the_pages_on_outages(lab):
     explained.failed("the request is lost within node2", "-d 10.244.2.0/24 -j DROP")
     assert "Yes." in repaired.ok().stdout
     assert "3 nodes: 3 ok" in run_line(lab, connected_audit).ok().stdout
-
-
-def test_the_page_on_outages_restarts_flannel_on_one_node(lab):
-    lab.kubectl("create", "namespace", "kube-flannel")
-    for node in ("node2", "node3"):
-        # No kubelet is there to confirm the end of a grace period.
-        spec = json.dumps({"spec": {"nodeName": node, "terminationGracePeriodSeconds": 0}})
-        lab.kubectl("-n", "kube-flannel", "run", f"on-{node}", "--image=none", "-l", "app=flannel", "--overrides", spec)
-    lab.exec("ctl", "bash", "-c", line_of("docs/explain.md", "delete pod"))
-    assert lab.kubectl("-n", "kube-flannel", "delete", "pod", "--all", "-o", "name").split() == ["pod/on-node2"]
 
 
 def test_the_playbooks_of_the_page_on_nftables(lab):

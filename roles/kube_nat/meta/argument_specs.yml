@@ -110,8 +110,8 @@ argument_specs:
           - C(ports) is a list. In each, C(name) and C(protocol) must be those of
             a port of the Service, and C(port) is the port of the pods. If the port
             of the Service has no name, C(name) must be an empty string.
-          - C(endpoints) is a list with one item for each pod. C(addresses) is a
-            list with the address of the pod. C(nodeName) is its node, which the
+          - C(endpoints) is a list with one entry for each pod. C(addresses) is
+            a list with the address of the pod. C(nodeName) is its node, which the
             traffic policy V(Local) needs. C(conditions) can have C(ready), C(serving)
             and C(terminating), and by default the pod is ready. C(hints) can have
             C(forZones) and C(forNodes).

@@ -123,7 +123,7 @@ argument_specs:
       node_accept: &node_accept
         description:
           - Subjects whose losses are not refused, as the summary prints them, such as C(shop/old-web) or
-            C(198.51.100.10). In a pattern, C(*) stands for any text. Their lines stay in the summary, marked as
+            C(198.51.100.10). In a pattern, C(*) matches any string. Their lines stay in the summary, marked as
             accepted.
         type: list
         elements: str

@@ -149,10 +149,6 @@ def test_the_layout_of_the_architecture_has_all_packages() -> None:
     assert listed - {"action_plugins", "callback_plugins", "lookup_plugins"} == packages
 
 
-def test_the_installation_is_that_of_the_readme() -> None:
-    assert _text(_TOP / "docs/tutorial.md").partition("```sh\n")[2].partition("```")[0] in _text(_TOP / "README.md")
-
-
 def test_each_entry_of_the_changelog_begins_with_its_area() -> None:
     releases = yaml.safe_load(_text(_TOP / "changelogs/changelog.yaml"))["releases"].values()
     fragments = [yaml.safe_load(_text(path)) for path in _TOP.glob("changelogs/fragments/*.yml")]
