@@ -5,7 +5,7 @@
 
 For each backend and number of services, this runs the module in a network namespace: a first load, runs without
 changes, a changed endpoint, an added service, and the removal of everything. It compares them with the iptables tools
-alone, which only read and write files. docs/performance.md explains the output.
+alone, which only read and write files. A cached run has the same input as the last one.
 
 ``--memory`` prints only the peak memory and the CPU time of each kind of run. With ``--against COMMIT``, that version
 makes the same runs on a node of its own, in turn with this checkout.

@@ -4,7 +4,6 @@
 """Measure ``kube_nat_chains`` in nftables mode: ``python tests/bench/nftables.py [SERVICESxENDPOINTS …]`` (as root).
 
 Each run of the module is compared with ``nft`` alone, which does the same with files, in the same series.
-docs/performance.md explains the output.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs benchmarks one after the other. Nothing else should run meanwhile. docs/performance.md explains the results.
+# Runs benchmarks one after the other. Nothing else should run meanwhile. Their docstrings have the methods.
 #
 #   bench.sh [NAME ...]   names of files in tests/bench (default: all except follow_memory, which takes an hour, and
 #                         batches, which needs other versions of iptables)
