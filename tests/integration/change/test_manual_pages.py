@@ -10,11 +10,13 @@ from __future__ import annotations
 
 import os
 import subprocess
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from support.fleet import TOP
 from support.manual_page import blocks_of, matches, with_outputs, wrong_outputs
+from support.site import Site
 
 PAGES = [
     "preview.md",
@@ -53,6 +55,21 @@ def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
     lines = printed.stdout.splitlines()
     assert printed.returncode == 0 and len(lines) <= 150, printed.stdout
     assert "blocked range 203.0.113.0/24" in Path(lines[-1]).read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_the_exit_codes_of_the_guide(tmp_path):
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, "role")
+        site.export(without=["shop/cart"])
+        assert "LOSS" in site.review().ok().stdout
+        assert site.review(node_refuse=["losses"]).code == 2
+        ssh = tmp_path / "ssh"
+        ssh.write_text("#!/bin/sh\nexit 255\n")
+        ssh.chmod(0o755)
+        site.set({"node2": {"ansible_connection": "ssh", "ansible_ssh_executable": str(ssh)}})
+        assert site.review().code == 4
+        assert site.review(node_refuse=["losses"]).failed("Losses are refused").code == 4
 
 
 def test_each_page_with_marked_blocks_is_listed():
