@@ -49,7 +49,7 @@ class TwoNodes:
         self.network.route({BALANCER: "node1", FLOATING: "node2"})
         self.write()
 
-    def modules(self, host, pools=POOLS, ranges=(), detect_local=None, pod="10.244.2.10", **services):
+    def modules(self, host, pools=tuple(POOLS), ranges=(), detect_local=None, pod="10.244.2.10", **services):
         nodes = [{**kubernetes_node(name), "spec": {"podCIDRs": [f"10.244.{name[-1]}.0/24"]}} for name in NODES]
         items = [item for objects in {**SERVICES, **services}.values() for item in objects]
         export = Fleet(self._folder, {}).write(f"{next(self._numbers)}.json", {"kind": "List", "items": nodes + items})
