@@ -118,32 +118,31 @@ def test_the_ssh_session_is_found_although_sudo_has_removed_its_variable():
     assert output == "192.0.2.11 2200\n"
 
 
+@pytest.fixture(params=["role", "apply"])
+def site(request, tmp_path):
+    """Its export has a new Service that takes over the SSH port of node1."""
+    with ExitStack() as stack:
+        created = Site(stack, tmp_path, request.param)
+        stack.enter_context(created.fleet.nodes["node1"].listen("", 22))
+        cluster = created.fleet.read("cluster.json")
+        created.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
+        yield created
+
+
 @pytest.mark.slow
 @pytest.mark.ci
-@pytest.mark.parametrize("way", ["role", "apply"])
-def test_a_lockout_is_refused_without_a_gate_until_it_is_accepted(tmp_path, way):
-    with ExitStack() as stack:
-        site = Site(stack, tmp_path, way)
-        stack.enter_context(site.fleet.nodes["node1"].listen("", 22))
-        cluster = site.fleet.read("cluster.json")
-        site.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
-        site.review().failed("LOSS + Service default/git", "a process of the node loses port 22/tcp")
-        assert site.is_refused("on which Ansible reaches the node", "--limit=node1")
-        site.write(*site.printed_option()).ok()
-        assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
+def test_a_lockout_is_refused_without_a_gate_until_it_is_accepted(site):
+    site.review().failed("LOSS + Service default/git", "a process of the node loses port 22/tcp")
+    assert site.is_refused("on which Ansible reaches the node", "--limit=node1")
+    site.write(*site.printed_option()).ok()
+    assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("way", ["role", "apply"])
-def test_an_unknown_effect_on_the_port_is_refused_until_it_is_accepted(tmp_path, way):
-    with ExitStack() as stack:
-        site = Site(stack, tmp_path, way)
-        stack.enter_context(site.fleet.nodes["node1"].listen("", 22))
-        add_rate_limits(site.fleet.nodes["node1"])
-        cluster = site.fleet.read("cluster.json")
-        site.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
-        site.review().failed("may take over port 22", "nodenet_accept=ansible-port")
-        assert site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
-        assert site.is_refused("may take over port 22", "--limit=node1")
-        site.write(*site.printed_option()).ok()
-        assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
+def test_an_unknown_effect_on_the_port_is_refused_until_it_is_accepted(site):
+    add_rate_limits(site.fleet.nodes["node1"])
+    site.review().failed("may take over port 22", "nodenet_accept=ansible-port")
+    assert site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
+    assert site.is_refused("may take over port 22", "--limit=node1")
+    site.write(*site.printed_option()).ok()
+    assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])

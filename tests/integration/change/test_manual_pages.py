@@ -64,10 +64,8 @@ def test_the_exit_codes_of_the_guide(tmp_path):
         site.export(without=["shop/cart"])
         assert "LOSS" in site.review().ok().stdout
         assert site.review(node_refuse=["losses"]).code == 2
-        ssh = tmp_path / "ssh"
-        ssh.write_text("#!/bin/sh\nexit 255\n")
-        ssh.chmod(0o755)
-        site.set({"node2": {"ansible_connection": "ssh", "ansible_ssh_executable": str(ssh)}})
+        site.fleet.nodes["node2"].close()
+        stack.callback(site.fleet.nodes["node2"].open)
         assert site.review().code == 4
         assert site.review(node_refuse=["losses"]).failed("Losses are refused").code == 4
 
