@@ -1086,3 +1086,10 @@ releases:
       - older-objects.yml
       - similar-services.yml
     release_date: '2027-01-02'
+  0.10.0:
+    changes:
+      release_summary: A write can try the real connections, and undoes itself if
+        it breaks one.
+    fragments:
+      - 0.10.0.yml
+    release_date: '2027-01-02'

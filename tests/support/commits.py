@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 #: Tests of an upgrade under traffic start with this release.
-PREVIOUS_RELEASE = "eea313b5"
+PREVIOUS_RELEASE = "f81c4ed7"
 _TOP = Path(__file__).resolve().parents[2]
 
 
