@@ -372,13 +372,13 @@
 - what: A pinned run writes on a node whose changes differ from the plan
   tests: tests/integration/change/test_protections.py
   test: test_the_role_writes_only_its_plan
-  file: plugins/plugin_utils/change/decision.py
+  file: plugins/plugin_utils/change/write/decision.py
   old: "if problem := window.node_problem(modules.host, plan.results, modules):"
   new: 'if problem := "":'
 - what: An exact name accepts other connections of its subject
   tests: tests/unit/plugin_utils/test_accepted_names.py
   test: test_an_exact_name_has_a_subject_connections_and_hosts
-  file: plugins/plugin_utils/change/accepted_names.py
+  file: plugins/plugin_utils/change/judge/accepted_names.py
   old: "if group.is_among(name.codes) and ("
   new: "if ("
 - what: A null in place of an earlier value counts as no loss
@@ -390,13 +390,13 @@
 - what: A rollback after a refused run undoes the run before it
   tests: tests/integration/change/test_failed_attempts.py
   test: test_only_the_id_undoes_the_run_before_a_refusal
-  file: plugins/plugin_utils/change/runs.py
+  file: plugins/plugin_utils/change/write/runs.py
   old: "attempts[str(host)] = attempt"
   new: "pass"
 - what: The path of an expectation ends at its first node
   tests: tests/integration/change/test_expectation_paths.py
   test: test_each_node_and_address_of_a_path_counts
-  file: plugins/plugin_utils/change/expected/paths.py
+  file: plugins/plugin_utils/change/judge/expected/paths.py
   old: "if handover is None:"
   new: "if True:"
 - what: An expectation shrinks with its Service

@@ -10,9 +10,7 @@ from typing import Any
 
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import JUDGED_PATHS, TAKEN_OVER, check_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import OF_EXPECTATIONS, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import count_expectations
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
@@ -24,16 +22,22 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusa
     unused_warnings,
     with_advice,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import (
+    JUDGED_PATHS,
+    TAKEN_OVER,
+    check_node,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of, results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.values import first_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.evaluated_once import forget_values
 
 #: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
 _COMPARED = HostNotes("compared")

@@ -8,19 +8,23 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import note_guard
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import (
+    NodeModules,
+    failure_of,
+    task_result,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import note_guard
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import (
     check_and_approve,
     demands_of_check,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules, failure_of, task_result
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import NEWER_PYTHON
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.evaluated_once import forget_values
 
 
 class ActionModule(Step):

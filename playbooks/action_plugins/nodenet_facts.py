@@ -8,20 +8,20 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import preview_variable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import UNREACHABLE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import (
     ACCESS,
     NO_ACCESS,
     POD,
     READS_THROUGH_PODS,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_variables import variables_by_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.references import References, has_fact
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import UNREACHABLE
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import is_public
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.host_variables import variables_by_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import preview_variable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.references import References, has_fact
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import is_public
 
 
 class ActionModule(Step):

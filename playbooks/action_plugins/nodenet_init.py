@@ -12,12 +12,14 @@ import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.job_variables import job_variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import resolve
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import warn_about_unknown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import resolve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
+    check_playbook_values,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.job_variables import job_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
 
 
 class ActionModule(ActionBase):

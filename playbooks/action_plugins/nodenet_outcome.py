@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import prefix_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import prefix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import note_rollback
 
 

@@ -13,13 +13,13 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import audits_saves
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items, no_garbage_collection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import audits_saves
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.kubespray import kubespray_node_name
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.unverified_paths import (
     UnverifiedPathsByNode,
     unverified_paths_in,

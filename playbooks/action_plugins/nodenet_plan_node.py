@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import pins_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host import preview_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import WindowSettings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.evaluated_once import forget_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import Demands, NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import PINS, Recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.evaluated_once import forget_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import check_node_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.host import preview_host
 
 
 class ActionModule(Step):

@@ -9,9 +9,9 @@ import time
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import KINDS, ProbeCall, call_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.probes import KINDS, ProbeCall, call_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 

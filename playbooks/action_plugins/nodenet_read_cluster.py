@@ -8,25 +8,27 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import preview_variable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
     HAS_SETTINGS,
     planned_input,
     resolve_settings,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import audits_saves, wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
     save_snapshot,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import note_pending
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK, resolve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unloaded_variables import check_unloaded
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import audits_saves, wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import preview_variable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK, resolve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unloaded_variables import check_unloaded
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
+    check_playbook_values,
+)
 
 
 class ActionModule(Step):
@@ -51,7 +53,7 @@ class ActionModule(Step):
         snapshot = {"dest": f"{dest}/snapshots", "audit": not is_plan, "workloads": is_audit,
                     "record_changes": rechecks}
         if is_preview:
-            from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.input import read_input
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.input import read_input
 
             return {**read_input(self, self.variables, source), "changed": False}
         if of_saves:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes, runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes, runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 

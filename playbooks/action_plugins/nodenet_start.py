@@ -10,23 +10,23 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import refuse_preview
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window, checked_windows
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import resolve_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window, checked_windows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
     save_snapshot,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.near_misses import OF_ROLLBACK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_checks import check_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.near_misses import OF_ROLLBACK
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import refuse_preview
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_checks import check_variables
 
 #: What the start of a run decides for all batches.
 _OF_RUN = ("run_id", "judges_losses", "compares_nodes")

@@ -15,21 +15,26 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
+    HAS_SETTINGS,
+    WindowSettings,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import HAS_SETTINGS, WindowSettings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import READS_THROUGH_PODS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.inner_action import run_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK, resolve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import (
     count_beyond_limit,
     ignored_pattern,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import READS_THROUGH_PODS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK, resolve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
+    check_playbook_values,
+)
 
 
 class ActionModule(ActionBase):

@@ -10,10 +10,10 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.store import SurveyFiles
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import use_pod
 

@@ -9,15 +9,15 @@ import time
 from typing import Any
 
 from ansible.errors import AnsibleError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import reconnect
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.connection import reconnect
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import (
     Demands,
     NodeModules,
     failure_of,
     task_result,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.running_guards import note_guard
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.diff import with_explained_diff
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step

@@ -18,9 +18,9 @@ from ansible.errors import AnsibleError
 from ansible.inventory.helpers import get_group_vars
 from ansible.plugins.callback import CallbackBase
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import PLAYBOOK
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 DOCUMENTATION = r"""
 name: nodenet_attempts

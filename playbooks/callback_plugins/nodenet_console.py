@@ -17,11 +17,11 @@ from typing import Any
 import ansible.constants as C
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.processes import start_without_signals
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import WAITING
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import flush, show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import start_without_signals
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import WAITING
 
 DOCUMENTATION = r"""
 name: nodenet_console

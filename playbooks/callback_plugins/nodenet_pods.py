@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import (
     ACCESS,
     INVENTORY,
     NO_ACCESS,

@@ -23,16 +23,16 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import take_descriptions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import take_descriptions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import (
     FAILED,
     UNREACHABLE,
     Outcome,
     Outcomes,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.processes import kill_commands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult, masked
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import kill_commands
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult, masked
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import take_stranded_addresses
 
 DOCUMENTATION = r"""

@@ -10,9 +10,9 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.running_guards import RUNNING_GUARDS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT, limit_connection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT, limit_connection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 DOCUMENTATION = r"""
 name: nodenet_time_limit

@@ -12,12 +12,12 @@ from ansible.errors import AnsibleActionFail, AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible_collections.metal.nodenet.plugins.filter.cluster_source import cluster_source
 from ansible_collections.metal.nodenet.plugins.filter.node_hosts import node_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import controller_directory
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import batch_sizes, planned_input
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import READS_THROUGH_PODS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.entry_lists import parts_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import given_value, resolve
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import OF_NODE_CLUSTER, Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import batch_sizes, planned_input
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import controller_directory
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import READS_THROUGH_PODS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.entry_lists import parts_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import given_value, resolve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import OF_NODE_CLUSTER, Variables
 
 _OWN_INPUTS = ("node_cluster", "kube_nat_cluster", "calico_nat_cluster", "kube_nat_services")
 _SOURCES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",

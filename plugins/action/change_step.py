@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 from ..modules.change_step import DOCUMENTATION
-from ..plugin_utils.change.role_review import HostReview
-from ..plugin_utils.change.runs import noting_failure
+from ..plugin_utils.change.role.host_tasks import HostReview
+from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.step import Step
-from ..plugin_utils.common.variable_checks import check_variables
+from ..plugin_utils.common.variables.variable_checks import check_variables
 
 
 class ActionModule(Step):

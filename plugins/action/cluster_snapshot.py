@@ -40,11 +40,11 @@ from ..plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
 from ..plugin_utils.common.cluster.time_limit import TimeLimit
 from ..plugin_utils.common.files import file_errors
-from ..plugin_utils.common.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 
 if TYPE_CHECKING:
-    from ..plugin_utils.change.preview.input import PreviewInput
     from ..plugin_utils.diagnose.audit.input import AuditInput
+    from ..plugin_utils.preview.input import PreviewInput
 
 _SOURCES = ("file", "objects", "api")
 

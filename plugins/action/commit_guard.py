@@ -13,14 +13,14 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 
-from ..plugin_utils.change.armed_guards import noting_guard
-from ..plugin_utils.change.connection import failing_if_lost, reconnect
+from ..plugin_utils.change.look.connection import failing_if_lost, reconnect
+from ..plugin_utils.change.write.armed_guards import noting_guard
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
-from ..plugin_utils.common.option_variables import rewrite_messages
 from ..plugin_utils.common.report.diff import without_hidden_diff
-from ..plugin_utils.common.settings import Variables, task_options
-from ..plugin_utils.common.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.variables.option_variables import rewrite_messages
+from ..plugin_utils.common.variables.settings import Variables, task_options
+from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):

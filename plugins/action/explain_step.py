@@ -24,32 +24,32 @@ from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.probes.model import TCP, UDP, ProbeRequest, ProbeResponse
 from ..module_utils.reconcile.drift import RUN_FAILED
 from ..modules import cluster_snapshot, explain_step
-from ..plugin_utils.common.access import wants_pod
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.bundles.contents import has_members
 from ..plugin_utils.common.cluster.file import no_garbage_collection
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
 from ..plugin_utils.common.files import write_private
-from ..plugin_utils.common.kubespray import kubespray_node_name
-from ..plugin_utils.common.node.python import run_on_node
-from ..plugin_utils.common.option_variables import replacing_options
 from ..plugin_utils.common.report.output import print_report
 from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
+from ..plugin_utils.common.runtime.python import run_on_node
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
+from ..plugin_utils.common.runtime.vault import use_vault_passwords
 from ..plugin_utils.common.selection.host_pattern import ignored_pattern
-from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, cluster_paths
-from ..plugin_utils.common.task_result import shown_as_skipped
-from ..plugin_utils.common.unloaded_variables import check_unloaded
-from ..plugin_utils.common.variable_values import check_playbook_values
-from ..plugin_utils.common.vault import use_vault_passwords
+from ..plugin_utils.common.variables.access import wants_pod
+from ..plugin_utils.common.variables.kubespray import kubespray_node_name
+from ..plugin_utils.common.variables.option_variables import replacing_options
+from ..plugin_utils.common.variables.settings import KUBE_PROXY, Variables, audit_options, cluster_paths
+from ..plugin_utils.common.variables.unloaded_variables import check_unloaded
+from ..plugin_utils.common.variables.variable_values import check_playbook_values
 from ..plugin_utils.diagnose.explain.answer import answer_of, format_answer
-from ..plugin_utils.diagnose.explain.api import read_objects
-from ..plugin_utils.diagnose.explain.follow import Follower
-from ..plugin_utils.diagnose.explain.names import Names, parse_names
-from ..plugin_utils.diagnose.explain.nodes import proxy_params, state_request
 from ..plugin_utils.diagnose.explain.page import render_answer
+from ..plugin_utils.diagnose.explain.path.follow import Follower
+from ..plugin_utils.diagnose.explain.path.nodes import proxy_params, state_request
 from ..plugin_utils.diagnose.explain.probes import Probes
 from ..plugin_utils.diagnose.explain.progress import Progress
-from ..plugin_utils.diagnose.explain.question import Question, look_up
+from ..plugin_utils.diagnose.explain.question.api import read_objects
+from ..plugin_utils.diagnose.explain.question.names import Names, parse_names
+from ..plugin_utils.diagnose.explain.question.question import Question, look_up
 from ..plugin_utils.diagnose.explain.resolving import NameLookup
 from ..plugin_utils.diagnose.pod_access.client import delete_pods
 from ..plugin_utils.diagnose.pod_access.connection import use_pod

@@ -22,7 +22,7 @@ from ..modules.follow_configuration import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.rights import write_rights
 from ..plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
-from ..plugin_utils.common.settings import Variables
+from ..plugin_utils.common.variables.settings import Variables
 
 #: File names on the node, by key of the filter api_access.
 _FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}

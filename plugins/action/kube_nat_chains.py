@@ -11,14 +11,14 @@ import ansible.constants as C
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
-from ..plugin_utils.change.loop_items import replaced_items
-from ..plugin_utils.change.role_task import run_role_task
-from ..plugin_utils.change.runs import noting_failure
-from ..plugin_utils.common.access import NOT_THROUGH_PODS, wants_pod
+from ..plugin_utils.change.role.loop_items import replaced_items
+from ..plugin_utils.change.role.module_task import run_role_task
+from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
 from ..plugin_utils.common.node.rule_request import RuleRequests
-from ..plugin_utils.common.settings import Options, Variables
+from ..plugin_utils.common.variables.access import NOT_THROUGH_PODS, wants_pod
+from ..plugin_utils.common.variables.settings import Options, Variables
 
 display = Display()
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..plugin_utils.common.settings import Variables
+from ..plugin_utils.common.variables.settings import Variables
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
 from .kube_nat_chains import ActionModule as RulesAction
 

@@ -49,14 +49,14 @@ from ..plugin_utils.common.cluster.pod_names import name_endpoints
 from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
 from ..plugin_utils.common.cluster.sources import find_on_controller
 from ..plugin_utils.common.files import once_per_run
-from ..plugin_utils.common.node.python import run_on_node
-from ..plugin_utils.common.option_variables import rewrite_messages
 from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
-from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, audited_modules
-from ..plugin_utils.common.task_result import shown_as_skipped
-from ..plugin_utils.common.unknown_variables import warn_about_unknown
-from ..plugin_utils.common.vault import use_vault_passwords
+from ..plugin_utils.common.runtime.python import run_on_node
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
+from ..plugin_utils.common.runtime.vault import use_vault_passwords
+from ..plugin_utils.common.variables.option_variables import rewrite_messages
+from ..plugin_utils.common.variables.settings import KUBE_PROXY, Variables, audit_options, audited_modules
+from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.diagnose.audit.busy import audit_once, audit_with_changes
 from ..plugin_utils.diagnose.audit.collect import keep_node
 from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, services_digest

@@ -9,8 +9,8 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 
-from ..plugin_utils.common.node.python import run_on_node
 from ..plugin_utils.common.report.diff import without_hidden_diff
+from ..plugin_utils.common.runtime.python import run_on_node
 
 
 class ActionModule(ActionBase):

@@ -10,18 +10,18 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from ..plugin_utils.change.clearance import stop_if_refused
-from ..plugin_utils.change.connection import failing_if_lost
-from ..plugin_utils.change.host_record import HostRecord
-from ..plugin_utils.change.host_steps import PERSISTENCE, needs_persistence
-from ..plugin_utils.common.evaluated_once import HAS_LOOK
-from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node
+from ..plugin_utils.change.look.clearance import stop_if_refused
+from ..plugin_utils.change.look.connection import failing_if_lost
+from ..plugin_utils.change.look.host_record import HostRecord
+from ..plugin_utils.change.look.host_steps import PERSISTENCE, needs_persistence
 from ..plugin_utils.common.node.role_arguments import persist_arguments
 from ..plugin_utils.common.node.role_task import shown_result
-from ..plugin_utils.common.option_variables import replacing_options, rewrite_messages
-from ..plugin_utils.common.settings import Variables
-from ..plugin_utils.common.task_result import shown_as_skipped
-from ..plugin_utils.common.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.runtime.python import NEWER_PYTHON, run_on_node
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
+from ..plugin_utils.common.variables.evaluated_once import HAS_LOOK
+from ..plugin_utils.common.variables.option_variables import replacing_options, rewrite_messages
+from ..plugin_utils.common.variables.settings import Variables
+from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):

@@ -13,21 +13,21 @@ from ansible.plugins.action import ActionBase
 
 from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ..plugin_utils.change.clearance import stop_if_refused
-from ..plugin_utils.change.host_record import HostRecord
-from ..plugin_utils.change.host_steps import needs_prerequisites
-from ..plugin_utils.common.evaluated_once import HAS_LOOK
-from ..plugin_utils.common.inner_action import module_defaults
-from ..plugin_utils.common.near_misses import refuse_near_misses
+from ..plugin_utils.change.look.clearance import stop_if_refused
+from ..plugin_utils.change.look.host_record import HostRecord
+from ..plugin_utils.change.look.host_steps import needs_prerequisites
 from ..plugin_utils.common.node.packages import package_names
-from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node, with_interpreter
 from ..plugin_utils.common.node.role_arguments import prepare_arguments
 from ..plugin_utils.common.node.role_task import shown_result
-from ..plugin_utils.common.node.time_limit import PACKAGE_ACTION, keeping_limit
-from ..plugin_utils.common.settings import Variables
-from ..plugin_utils.common.task_result import shown_as_skipped
-from ..plugin_utils.common.unknown_variables import warn_about_unknown
-from ..plugin_utils.common.variable_values import check_defined, check_node_values
+from ..plugin_utils.common.runtime.inner_action import module_defaults
+from ..plugin_utils.common.runtime.python import NEWER_PYTHON, run_on_node, with_interpreter
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
+from ..plugin_utils.common.runtime.time_limit import PACKAGE_ACTION, keeping_limit
+from ..plugin_utils.common.variables.evaluated_once import HAS_LOOK
+from ..plugin_utils.common.variables.near_misses import refuse_near_misses
+from ..plugin_utils.common.variables.settings import Variables
+from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.variables.variable_values import check_defined, check_node_values
 
 #: The role ``node`` derives defaults of this role from these variables, with the filter ``default``.
 _OF_KUBE_NAT = ("kube_nat_layout", "kube_nat_mode", "kube_nat_nodeport_addresses", "kube_nat_localhost_nodeports")

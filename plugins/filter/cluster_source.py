@@ -9,8 +9,8 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ..plugin_utils.common.kubespray import is_kubespray, kubespray_api
-from ..plugin_utils.common.templating import as_literal
+from ..plugin_utils.common.runtime.templating import as_literal
+from ..plugin_utils.common.variables.kubespray import is_kubespray, kubespray_api
 from .read_plan import read_plan
 
 

@@ -12,10 +12,10 @@ from ansible import context
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 
-from ..plugin_utils.common import kubespray
+from ..plugin_utils.common.runtime.running_playbook import load_callbacks, running_playbook
 from ..plugin_utils.common.selection.host_pattern import pattern_problem
-from ..plugin_utils.common.selection.running_playbook import load_callbacks, running_playbook
 from ..plugin_utils.common.selection.whole_playbook import selection_problem
+from ..plugin_utils.common.variables import kubespray
 
 
 def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, required: bool = False,

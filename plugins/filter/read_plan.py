@@ -13,7 +13,7 @@ from ansible.errors import AnsibleFilterError
 from ..module_utils.agent.last_applied import MODULE_ORDER
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.stored.format import StateError
-from ..plugin_utils.change.report import plan_file
+from ..plugin_utils.change.pin import plan_file
 
 
 def read_plan(path: str, host: str = "", snapshot: str = "") -> dict[str, Any]:

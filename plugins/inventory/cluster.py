@@ -129,15 +129,15 @@ from ..module_utils.cluster.fields import ObjectError
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import missing_kinds
 from ..module_utils.messages import one_line
-from ..plugin_utils.common.access import ACCESS, NO_ACCESS
 from ..plugin_utils.common.bundles.saves import saved_nodes
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.kubeconfig import split_paths
 from ..plugin_utils.common.cluster.nodes import describe_nodes, group_names, internal_ip
 from ..plugin_utils.common.cluster.sources import load_cluster
 from ..plugin_utils.common.report.host_ranges import compact_hosts
-from ..plugin_utils.common.templating import as_text, typed_result
-from ..plugin_utils.common.vault import use_vault_passwords
+from ..plugin_utils.common.runtime.templating import as_text, typed_result
+from ..plugin_utils.common.runtime.vault import use_vault_passwords
+from ..plugin_utils.common.variables.access import ACCESS, NO_ACCESS
 
 #: The group of all nodes.
 _GROUP = "nodes"

@@ -20,7 +20,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables, task_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, task_options
 from support.builders import endpoint_slice, service
 from support.node import node
 

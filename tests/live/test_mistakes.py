@@ -10,9 +10,9 @@ from contextlib import suppress
 from xml.etree import ElementTree
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.scenario import Scenario
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import ScenarioError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 from support.builders import endpoint, endpoint_slice, service
 from support.user_repository import write_files
 

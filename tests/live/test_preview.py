@@ -24,12 +24,12 @@ from typing import Any, NamedTuple
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.apply.tools import Tool
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import (
     Proposal,
     propose,
     read_manifests,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.tools import Tool
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
 from live.binaries import binary
 from live.changes import NODE, NODE_ADDRESSES, POD_CIDRS, own_node

@@ -116,7 +116,7 @@ def _preload_collection() -> None:
     from ansible import constants
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
-    for package in ("module_utils", "modules", "plugin_utils.common", "plugin_utils.change"):
+    for package in ("module_utils", "modules", "plugin_utils.common", "plugin_utils.change", "plugin_utils.preview"):
         preloading.import_package(package, without=("command_review", "role_review", "role_task"))
     assert not [name for name in sys.modules if name.endswith(".command_review")], "it keeps the state of its run"
     _load_plugins()
@@ -143,7 +143,7 @@ def _parse_roles() -> None:
     """Parse the YAML files of the roles and playbooks. A run gets each result once, because it may change it."""
     import ansible_collections.metal.nodenet as collection
     from ansible.parsing import dataloader
-    from ansible_collections.metal.nodenet.plugins.plugin_utils.common.templating import HAS_TRUST
+    from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import HAS_TRUST
 
     if not HAS_TRUST:
         return
@@ -191,7 +191,7 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
         programs[argv[0]].cli_executor(argv)
     except SystemExit as stop:
         code = int(stop.code or 0)
-        if reviews := sys.modules.get("ansible_collections.metal.nodenet.plugins.plugin_utils.change.command_review"):
+        if reviews := sys.modules.get("ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.summary"):
             reviews.finish_command()
     finally:
         shutil.rmtree(own)

@@ -9,10 +9,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import proxy_params, state_request
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.nodes import (
+    proxy_params,
+    state_request,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 
 
 def read_state(node, question=None):

@@ -12,11 +12,11 @@ from itertools import count
 from unittest.mock import patch
 
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import Risk, judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 
 from support import random_windows
 from support.builders import kubernetes_node

@@ -17,10 +17,10 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expect_variables import requested_entry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import requested_entry
 
 MODULES = {module.__name__.rpartition(".")[2]: module
            for module in (kube_nat_chains, calico_masq, floating_ip, service_loop_block)}

@@ -9,8 +9,8 @@ import uuid
 from pathlib import Path
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 
 from support.explain import follow, read_state
 from support.probes import explain_with_packets

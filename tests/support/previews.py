@@ -14,16 +14,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview import PreviewRequest, preview
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host_remarks import host_remarks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.input import PreviewInput
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import (
-    OBJECT_FILES,
-    REMARKS,
-    read_facts,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import ManifestSources
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import report_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import ManifestSources
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.host_remarks import host_remarks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.input import PreviewInput
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.stored import OBJECT_FILES, REMARKS, read_facts
 
 NODES = {"node1": ["192.0.2.11", "192.0.2.111"], "node2": ["192.0.2.12"]}
 

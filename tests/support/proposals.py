@@ -8,7 +8,7 @@ from __future__ import annotations
 import copy
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
 
 
 def manifest(kind, name, version="v1", metadata=None, **fields):

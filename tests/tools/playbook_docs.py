@@ -4,7 +4,7 @@
 """Converts the comment at the top of a playbook to Markdown, for ``plugin_docs.py``.
 
 A block of the comment that is indented is a command, or ``_TABLE``. That line stands for the rows of the playbook in
-``plugins/plugin_utils/common/variable_table.py``.
+``plugins/plugin_utils/common/variables/variable_table.py``.
 """
 
 from __future__ import annotations
@@ -15,7 +15,10 @@ from itertools import groupby, takewhile
 from pathlib import Path
 from textwrap import dedent
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import VARIABLES, PlaybookVariable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
+    VARIABLES,
+    PlaybookVariable,
+)
 
 TOP = Path(__file__).resolve().parents[2]
 #: In the order in which a user runs them.

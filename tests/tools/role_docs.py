@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     NODE_VARIABLES,
     prefix_of,
     role_variables,

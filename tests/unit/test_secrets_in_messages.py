@@ -17,13 +17,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.saved_names import COMMANDS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import (
-    RepositoryError,
-    find_additions,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import ScenarioError, read_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api_options import ApiOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, read_settings
 
 DIGEST = hashlib.sha512(b"invented").digest()
 KEY = base64.b64encode(DIGEST[:32]).decode()

@@ -51,7 +51,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     FailedAttempt,
     note_attempt,
     save_last_run,

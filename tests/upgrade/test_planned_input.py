@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
     reduce_items,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.plan_file import is_planned_input
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import is_planned_input
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import sha256_of
 from support.builders import service
 from support.calico_clusters import assemble

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.plan_file import is_planned_input
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import is_planned_input
 from support.calico_clusters import assemble
 
 #: That of the snapshot that the code of version 3 has made of the recorded cluster.

@@ -9,8 +9,8 @@ import subprocess
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.probes import explain_with_packets
 from support.seen import everywhere
 from support.tunnel_cluster import HOST_GW, tunnel_cluster

@@ -10,8 +10,8 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.scenario import Scenario
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.vault import use_vault_passwords
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.vault import use_vault_passwords
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 
 
 class ActionModule(ActionBase):

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.junit import write_error
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.junit import write_error
 
 DOCUMENTATION = r"""
 name: nodenet_molecule_junit

@@ -12,14 +12,14 @@ from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleE
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
-from .near_misses import refuse_near_misses
 from .report.diff import with_explained_diff, without_hidden_diff
 from .report.pending import note_recorded
 from .report.results import UNREACHABLE, Recorder, without_index
-from .settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
-from .task_result import shown_as_skipped
-from .unknown_variables import warn_about_unknown
-from .variable_values import check_module_values, warn_about_unused_entries
+from .runtime.task_result import shown_as_skipped
+from .variables.near_misses import refuse_near_misses
+from .variables.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on, task_options
+from .variables.unknown_variables import warn_about_unknown
+from .variables.variable_values import check_module_values, warn_about_unused_entries
 
 
 def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]],

@@ -13,13 +13,13 @@ from ansible.plugins.action import ActionBase
 
 from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.stored.format import StateError
-from .node.time_limit import require_limit
 from .report import output
 from .report.diff import without_hidden_diff
 from .report.groups import ReportError
-from .settings import Variables
-from .task_result import keep_unmasked
-from .unknown_variables import warn_about_unknown
+from .runtime.task_result import keep_unmasked
+from .runtime.time_limit import require_limit
+from .variables.settings import Variables
+from .variables.unknown_variables import warn_about_unknown
 
 #: The errors that bad input causes. Their messages are complete.
 INPUT_ERRORS = (ClusterFileError, ReportError, StateError, OSError, ValueError)

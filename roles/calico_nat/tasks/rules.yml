@@ -1,6 +1,6 @@
 ---
 # The action plugin takes each option from its variable, and skips a module that is switched off:
-# see plugins/plugin_utils/common/settings.py.
+# see plugins/plugin_utils/common/variables/settings.py.
 - name: Manage pod NAT rules and sets
   vars:
     nodenet_role_options: true

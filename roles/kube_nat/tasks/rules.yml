@@ -1,5 +1,5 @@
 ---
-# The action plugin takes each option from its variable: see plugins/plugin_utils/common/settings.py.
+# The action plugin takes each option from its variable: see plugins/plugin_utils/common/variables/settings.py.
 - name: Manage service rules
   metal.nodenet.kube_nat_chains:
   vars:

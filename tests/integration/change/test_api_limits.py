@@ -34,8 +34,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workl
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit import change_log, recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.change_log import UNANSWERED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.history import History
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.api import read_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.api import read_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.commands import run_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.api import read_workloads
 from support.ansible_cli import run_ansible

@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.transport import connected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.api import read_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.api import read_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.calico_groups import NEW, OLD, PLURALS, calico_object, information, pool, pools_in
 from support.cluster_api import PATHS, TOKEN, ClusterApi, api_server

@@ -16,10 +16,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import service_in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.foreign_rules import takes_packets
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.module_changes import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
 from support.builders import endpoint_slice, service
 from support.markdown import MARKUP, markup_in, text_of

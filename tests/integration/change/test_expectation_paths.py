@@ -10,10 +10,14 @@ from itertools import count
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations import tracing
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import JUDGED_PATHS, NodePlan, judge_alone
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import (
+    JUDGED_PATHS,
+    NodePlan,
+    judge_alone,
+)
 from support.builders import endpoint, endpoint_slice, service
 from support.fleet import Fleet
 from support.node import node

@@ -12,10 +12,10 @@ from itertools import count
 from xml.etree import ElementTree
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 from support.builders import endpoint, endpoint_slice, service
 from support.node import node
 from support.planning import ForkedModules

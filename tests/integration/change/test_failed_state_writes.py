@@ -19,7 +19,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import timer
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import FleetRuns
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import FleetRuns
 from support.agent import Agent
 from support.node import node
 

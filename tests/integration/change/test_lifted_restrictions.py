@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.builders import endpoint, endpoint_slice, service
 from support.node import node

@@ -14,7 +14,7 @@ import sys
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import prefix_of, role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import prefix_of, role_variables
 from support.builders import endpoint_slice, service
 from support.calico import remove_link_local_addresses
 from support.fleet import TOP, Fleet, cluster, make_nodes

@@ -18,15 +18,15 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.isolation import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import (
     converge_command,
     environment,
     isolated_playbook,
     repository_environment,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.plan import make_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.scenario import Scenario
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import ScenarioError, Settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
 from support.user_repository import TOP, Production, exported_items, write_files
 
 SHARED = TOP / "molecule/shared"

@@ -8,9 +8,9 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.isolation import isolated_playbook
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.scenario import Scenario
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import read_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import isolated_playbook
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import read_settings
 from support.ansible_cli import run_ansible
 from support.fleet import Fleet, cluster, make_nodes
 from support.playbooks import PlaybookRun

@@ -87,7 +87,7 @@ def test_a_change_window_works_in_a_copy_without_the_diagnosis(fleet):
 
 @pytest.mark.parametrize(("file", "hook", "options", "job"), [
     ("playbooks/callback_plugins/nodenet_time_limit.py", "ActionBase.__init__ =", [], "enforce nodenet_node_timeout"),
-    ("plugins/plugin_utils/common/selection/running_playbook.py", "manager._start_at_done", ["--tags=kube_nat"],
+    ("plugins/plugin_utils/common/runtime/running_playbook.py", "manager._start_at_done", ["--tags=kube_nat"],
      "check what --tags")])
 def test_apply_stops_with_a_message_if_a_hook_of_ansible_is_gone(fleet, file, hook, options, job):
     top = copy_of_collection(fleet.folder)

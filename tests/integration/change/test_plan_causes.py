@@ -11,13 +11,13 @@ from contextlib import ExitStack
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import write_review
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
 from support.builders import endpoint, endpoint_slice, service
 from support.node import node
 from support.planning import ForkedModules

@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
 from support.builders import endpoint_slice, service
 from support.ci_jobs import Job, git
 from support.fleet import Fleet

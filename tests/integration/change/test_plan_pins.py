@@ -8,7 +8,10 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import VARIABLES, variables_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
+    VARIABLES,
+    variables_of,
+)
 from support.fleet import Fleet, cluster, make_nodes
 
 PLAN = {"nodenet_plan": ".nodenet/plan.json"}

@@ -9,7 +9,7 @@ import json
 import shutil
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
 from support.ansible_cli import run_ansible
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.ci_jobs import PREVIEW_FILES, Job, commit, git

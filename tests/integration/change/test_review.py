@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.module_changes import change_keys
 from support.builders import endpoint, endpoint_slice, port_chain, service
 from support.node import node
 

@@ -12,8 +12,8 @@ from contextlib import ExitStack
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import misspelled
 from fuzz.budget import sample_size
 from support.change_window import FLOATING, POOL, Window
 from support.fleet import Fleet

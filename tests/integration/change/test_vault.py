@@ -17,13 +17,13 @@ import pytest
 from ansible.parsing.dataloader import DataLoader
 from ansible.parsing.vault import VaultLib, VaultSecret
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.isolation import (
-    environment,
-    isolated_playbook,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import Settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.vault import decrypted_path, use_vault_passwords
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.vault import (
+    decrypted_path,
+    use_vault_passwords,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import environment, isolated_playbook
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
 from support.ansible_cli import run_ansible
 from support.fleet import Fleet, cluster
 from support.playbooks import PlaybookRun, run_plays

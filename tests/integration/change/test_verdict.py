@@ -24,14 +24,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.accepted_names import AcceptedNames, accept_option
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.floating_ips import places_by_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import (
+    AcceptedNames,
+    accept_option,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floating_ips import places_by_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcome import plan_failure_message
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import Risk, judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from fuzz.budget import sample_size

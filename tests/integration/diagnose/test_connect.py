@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.measurement import measurements_in
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.builders import endpoint, endpoint_slice, service
 from support.playbooks import run_playbook, write_inventory

@@ -15,12 +15,12 @@ from ansible_collections.metal.nodenet.plugins.action.explain_step import _answe
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.modules import connection_probe
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import proxy_params
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.page import render_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.nodes import proxy_params
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.progress import Progress
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from lab import objects
 from lab.network import NUMBERS, create_network
 from support.builders import service

@@ -12,10 +12,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import cov
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.page import render_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.builders import endpoint, endpoint_slice, service
 from support.explain import explain, read_state
 from support.pod_programs import ask

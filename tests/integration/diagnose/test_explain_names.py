@@ -10,9 +10,9 @@ import sys
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import proxy_params
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.nodes import proxy_params
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.resolving import NameLookup
 from support.explain import read_state
 from support.playbooks import run_playbook, write_inventory

@@ -21,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files.content import
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected, read_collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import state_request
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.nodes import state_request
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.audits import audit_live, audit_request
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import TOKEN

@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.neighbours import FDB, NEIGHBOURS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.unread import _unsaved_rules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.unread import _unsaved_rules
 from support.node import node
 from support.wired_node import run_ip
 

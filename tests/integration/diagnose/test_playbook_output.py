@@ -12,7 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.templating import HAS_TRUST
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import HAS_TRUST
 from support.fleet import TOP, Fleet, cluster
 
 CONSOLE = TOP / "playbooks/callback_plugins/nodenet_console.py"

@@ -8,11 +8,11 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.client import client_lines
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.page import render_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.progress import Progress
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.builders import endpoint, endpoint_slice, service
 from support.explain import follow, read_state
 from support.pod_programs import ask

@@ -20,15 +20,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE_SUFFIX
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.blank_variables import blanks_in_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import compress, reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.role_defaults import ROLE_DEFAULTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.blank_variables import blanks_in_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
     is_switched_on,
     task_options,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import check_node_values
 from support.ansible_versions import trust_as_template
 from support.builders import endpoint_slice, service
 from support.fleet import Fleet

@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
 from support.builders import endpoint_slice, service
 from support.fleet import TOP, Fleet
 from support.node import Node

@@ -22,8 +22,8 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collect import objects_to_collect
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.calico import everything, rules

@@ -8,10 +8,14 @@ from __future__ import annotations
 import re
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part, unreviewed_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import stored_review, unreviewed, with_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.module_changes import (
+    stored_review,
+    unreviewed,
+    with_options,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.objects import fixed_part, unreviewed_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.probes import probe_steps
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import (
     PLAYBOOK_VARIABLES,
     misspelled,
 )

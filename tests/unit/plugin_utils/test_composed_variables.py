@@ -10,15 +10,21 @@ import re
 import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.entry_lists import ENTRY_LISTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.near_misses import refuse_near_misses
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.protections import PROTECTING, would_protect
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.entry_lists import ENTRY_LISTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.near_misses import refuse_near_misses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.protections import (
+    PROTECTING,
+    would_protect,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
     audit_options,
     role_variables,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import is_public, misspelled
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import (
+    is_public,
+    misspelled,
+)
 from support.ansible_versions import trust_as_template
 
 MAPPINGS, POOLS = "calico_nat_floating_ip_mappings", "calico_nat_masq_pools"

@@ -9,8 +9,8 @@ import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.layout import ClusterLayout
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expect_variables import read_expectations
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import misspelled
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import read_expectations
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import misspelled
 
 ENTRY = {"from": "pods", "to": "shop/web"}
 

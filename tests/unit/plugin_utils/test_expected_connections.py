@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.connect
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.layout import ClusterLayout
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expect_variables import requested_entry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import requested_entry
 from support.builders import endpoint, endpoint_slice, service
 
 PORTS = [{"name": "http", "port": 80, "nodePort": 30080}]

@@ -7,7 +7,11 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import PLAN
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import ShownLosses, loss_keys, node_traffic
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import (
+    ShownLosses,
+    loss_keys,
+    node_traffic,
+)
 
 
 def traffic(*services, losses=None, complete=True, **fields):

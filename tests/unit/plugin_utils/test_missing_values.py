@@ -13,15 +13,15 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.entry_lists import ENTRY_LISTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.references import References, has_fact
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.role_defaults import ROLE_DEFAULTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.entry_lists import ENTRY_LISTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.references import References, has_fact
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
     audit_options,
     task_options,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
     check_node_values,
     check_playbook_values,
 )

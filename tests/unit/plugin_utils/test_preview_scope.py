@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.scope import difference, narrowed
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.scope import difference, narrowed
 from support.builders import endpoint_slice, render, service
 
 BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")

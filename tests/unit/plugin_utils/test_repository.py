@@ -9,10 +9,7 @@ import json
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import (
-    RepositoryError,
-    find_additions,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
 from support.ci_jobs import FILES, PREVIEW_FILES
 from support.user_repository import TOP, write_files
 

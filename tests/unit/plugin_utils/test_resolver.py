@@ -12,13 +12,16 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pins import weaker_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import STORAGE, resolve_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.resolver import resolve, value_or_default
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import VARIABLES, variables_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import weaker_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import STORAGE, resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import resolve, value_or_default
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
+    VARIABLES,
+    variables_of,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
     check_node_values,
     check_playbook_values,
 )

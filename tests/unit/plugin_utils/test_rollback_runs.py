@@ -10,7 +10,7 @@ import time
 import pytest
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     LAST_PER_NODE,
     FailedAttempt,
     FleetRuns,
@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import (
     failed_attempts,
     noting_failure,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 FIRST, SECOND = "20261201T100000Z-000001", "20261202T100000Z-000002"
 

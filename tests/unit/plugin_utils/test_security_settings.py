@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import call_of, probe_steps
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.probes import call_of, probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api_options import ApiOptions
 
 

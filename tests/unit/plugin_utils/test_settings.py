@@ -12,16 +12,19 @@ from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.clearance import clear_for_writing, judged_digest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_record import HostRecord
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.clearance import (
+    clear_for_writing,
+    judged_digest,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import HAS_TRUST
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
     audit_options,
     snapshot_options,
     task_options,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.templating import HAS_TRUST
 from support.ansible_versions import trust_as_template
 from support.fleet import TOP
 

@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common import task_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import COLLECTION
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime import task_result
 
 
 @pytest.mark.parametrize(("version", "result"), [((2, 18), {"skipped": True}), ((2, 22), {"skipped": True}),

@@ -9,8 +9,8 @@ import random
 from types import SimpleNamespace
 
 from ansible.executor.playbook_executor import PlaybookExecutor
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.protections import protects_less
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import VARIABLES, Pin
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.protections import protects_less
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import VARIABLES, Pin
 from support.fleet import TOP
 
 

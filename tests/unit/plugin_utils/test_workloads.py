@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import reduce_workload
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pods import pod_named
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.pods import pod_named
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.manifests import Manifests
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.findings import cluster_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import (

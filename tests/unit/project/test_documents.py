@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workl
     ROUTING_RESOURCES,
     WORKLOAD_RESOURCES,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_table import PLAYBOOK_VARIABLES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
 from support.builders import render
 
 _TOP = Path(__file__).parents[3]

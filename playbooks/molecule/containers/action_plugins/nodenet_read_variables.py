@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.own_playbook import OwnPlaybook
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.variables import TRAITS, read_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.templating import with_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import with_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.own_playbook import OwnPlaybook
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS, read_host
 
 
 class ActionModule(ActionBase):

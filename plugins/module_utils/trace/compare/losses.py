@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Decides whether a change is a loss: connections fail that could work before.
 
-It judges the rules of one node. ``plugin_utils/change/verdict.py`` joins the results of all nodes.
+It judges the rules of one node. ``plugin_utils/change/judge/verdict.py`` joins the results of all nodes.
 
 An example: a node has 192.0.2.11/24, a route to its pod 10.244.1.10, a blackhole for 10.244.1.0/24, and a route to
 10.244.2.0/24 via 192.0.2.12. A change replaces the masqueraded pools 10.244.0.0/16 and 10.245.0.0/16 with the

@@ -14,9 +14,9 @@ from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
-from ..evidence import Outlook
-from ..floating_ips import FleetFloatingIP
-from ..verdict import Risk, Verdict
+from ..judge.evidence import Outlook
+from ..judge.floating_ips import FleetFloatingIP
+from ..judge.verdict import Risk, Verdict
 from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of
 from .effect_lines import effect_lines

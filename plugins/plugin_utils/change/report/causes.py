@@ -25,7 +25,7 @@ from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
 from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult
 from ...common.report.traffic import Change, Outcome, Traffic, read_change
-from ..evidence import Outlook
+from ..judge.evidence import Outlook
 from .entries import EntryKind
 
 #: The kind in an outlook, and the module.

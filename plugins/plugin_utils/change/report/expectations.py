@@ -12,9 +12,9 @@ from typing import NamedTuple
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, SKIPPED, Case
 from ...common.report.values import first_of
-from ..expected.grades import Grade
-from ..expected.outcomes import ExpectationResult
-from ..verdict import Verdict
+from ..judge.expected.grades import Grade
+from ..judge.expected.outcomes import ExpectationResult
+from ..judge.verdict import Verdict
 from .entries import EffectLine, Entry, EntryKind, counted_as
 
 _STATES = {EntryKind.BROKEN: "broken", EntryKind.UNMET: "unmet", EntryKind.UNCHECKED: "unknown"}

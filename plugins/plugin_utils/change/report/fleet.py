@@ -27,12 +27,12 @@ from ...common.report.groups import (
 from ...common.report.own_values import join_own_values
 from ...common.report.results import OUTLOOK, PINS, error_of
 from ...common.report.traffic import PLAN
-from ..evidence import HostEvidence
-from ..losses import ShownLosses, loss_keys
-from ..pins import Pins
-from ..proposal.remarks import Remarks
-from ..review import change_keys, stored_review
-from ..verdict import Verdict, judge
+from ..judge.evidence import HostEvidence
+from ..judge.losses import ShownLosses, loss_keys
+from ..judge.remarks import Remarks
+from ..judge.verdict import Verdict, judge
+from ..pin.module_changes import change_keys, stored_review
+from ..pin.pins import Pins
 from .causes import HostEdits
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry

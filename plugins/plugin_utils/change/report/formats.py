@@ -29,11 +29,11 @@ from ...common.report.markdown import (
 from ...common.report.own_values import join_own_values
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
-from ..verdict import Risk
+from ...preview.report import PreviewReport
+from ..judge.verdict import Risk
 from .entries import Entry, count_of, counted_as, terminal_lines
 from .expectations import count_expectations
 from .fleet import Fleet
-from .preview import PreviewReport
 from .refusal import verdict_data, write_command
 
 _HEADER = ("nodes", "module", "changes")

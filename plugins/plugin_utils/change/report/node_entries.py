@@ -13,8 +13,8 @@ from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.losses import Failure
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
-from ..evidence import Outlook, is_retired
-from ..verdict import Harm, Risk, Verdict
+from ..judge.evidence import Outlook, is_retired
+from ..judge.verdict import Harm, Risk, Verdict
 from .causes import CausedChange, HostEdits
 from .effect_lines import effect_lines
 from .entries import ADDED, REMOVED, EffectLine, Entry, EntryKind, counted_as

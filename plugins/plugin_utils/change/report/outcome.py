@@ -20,7 +20,7 @@ from ...common.report.junit import FAILURE, SKIPPED, Case, error_cases
 from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
 from ...common.report.values import first_of
-from ..verdict import Harm, Risk
+from ..judge.verdict import Harm, Risk
 from .fleet import Fleet
 from .refusal import harm_texts, refusal, refusal_texts, with_advice
 

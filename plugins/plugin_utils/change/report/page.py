@@ -13,9 +13,9 @@ from ...common.report.changes import format_options
 from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.page.content import Page
 from ...common.report.traffic import PLAN
+from ...preview.report import PreviewReport
 from .fleet import Fleet
 from .formats import WINDOW_NOTE, first_warnings, format_headline, format_hosts
-from .preview import PreviewReport
 from .refusal import write_command
 
 

@@ -19,9 +19,9 @@ from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ...common.written import written_so_far
-from ..verdict import Harm, Risk, Ruling, Verdict
+from ..judge.verdict import Harm, Risk, Ruling, Verdict
+from ..pin.plan_file import PLAN_AGAIN
 from .entries import Entry
-from .plan_file import PLAN_AGAIN
 
 
 def is_accepted(verdict: Verdict, subjects: Iterable[str], hosts: Sequence[str]) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
-from ..proposal.remarks import Remark, RemarkLevel, Remarks
+from ..judge.remarks import Remark, RemarkLevel, Remarks
 from .entries import Entry, EntryKind
 
 

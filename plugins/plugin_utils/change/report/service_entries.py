@@ -14,7 +14,7 @@ from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ...common.report.traffic import Outcome
 from ...common.report.values import first_of
-from ..verdict import Verdict
+from ..judge.verdict import Verdict
 from .causes import CausedChange, HostEdits
 from .change_warnings import warnings_of
 from .effect_lines import IS_ADDED, effect_lines

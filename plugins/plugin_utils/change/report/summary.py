@@ -13,9 +13,9 @@ from ....module_utils.trace.compare.effects import Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import PLAN, Change
 from ...common.report.values import first_of
-from ..evidence import Outlook
-from ..proposal.remarks import Remarks
-from ..verdict import Risk, Verdict
+from ..judge.evidence import Outlook
+from ..judge.remarks import Remarks
+from ..judge.verdict import Risk, Verdict
 from .calico_entries import floating_ip_entry, pool_entry, range_entry
 from .causes import CausedChange, Edit, HostEdits
 from .change_warnings import warnings_of

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ...common.report.host_ranges import compact_hosts
-from ...common.variable_table import VARIABLES
-from ..window_settings import WindowSettings
+from ...common.variables.variable_table import VARIABLES
+from ..pin.window_settings import WindowSettings
 
 #: Returns the value of a setting. Raises ``ValueError``.
 _Value = Callable[[str], Any]

@@ -17,8 +17,10 @@ from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.output import print_report
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
-from ..objects import fixed_part
-from ..pins import stored_pins
+from ...preview.report import PreviewReport, read_remarks
+from ..pin.objects import fixed_part
+from ..pin.pins import stored_pins
+from ..pin.plan_file import write_plan
 from .fleet import Fleet, read_fleet
 from .formats import (
     change_data,
@@ -34,8 +36,6 @@ from .formats import (
 )
 from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
-from .plan_file import write_plan
-from .preview import PreviewReport, read_remarks
 from .refusal import advice, pin_option
 
 

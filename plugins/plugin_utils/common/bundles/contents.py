@@ -18,7 +18,7 @@ from ....module_utils.files.content import InputFile, is_special
 from ....module_utils.messages import printable
 from ....module_utils.node_state.saved_names import UNKNOWN, split_name
 from ..files import once_per_run
-from ..vault import decrypted, decrypted_path
+from ..runtime.vault import decrypted, decrypted_path
 from .archive import is_archive, is_hidden, unpack_archive
 from .layouts import LAYOUTS, OBJECTS, has_objects_name, is_bundle_archive
 

@@ -25,7 +25,7 @@ from ....module_utils.node_state.saved_names import (
 from ..cluster.nodes import describe_nodes, internal_ip
 from ..cluster.sources import objects_in
 from ..files import once_per_run
-from ..vault import decrypted
+from ..runtime.vault import decrypted
 from .contents import Member, has_members, members_of
 from .layouts import ADDRESSES, HOSTNAME, OBJECTS
 

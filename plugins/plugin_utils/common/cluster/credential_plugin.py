@@ -20,7 +20,7 @@ from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.messages import printable
-from ..node.processes import kill_with_descendants
+from ..runtime.processes import kill_with_descendants
 from .api_options import ApiOptions
 from .connector import Credentials
 from .kubeconfig import checked_token

@@ -15,7 +15,7 @@ import yaml
 from ....module_utils.cluster.file import EXPORT_ADVICE, ClusterFileError, decompress, list_items, parse_json, read_file
 from ....module_utils.cluster.transcript import is_json
 from ....module_utils.files.content import NO_MEMORY
-from ..vault import decrypted_path
+from ..runtime.vault import decrypted_path
 from .yaml_documents import parse_yaml, yaml_problem
 
 

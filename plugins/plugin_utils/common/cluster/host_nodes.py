@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import ansible.constants as C
 
 from ..files import once_per_run
-from ..settings import Variables
+from ..variables.settings import Variables
 from .file import load_items, no_garbage_collection
 
 

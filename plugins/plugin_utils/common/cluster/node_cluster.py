@@ -13,8 +13,8 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 
 from ..files import sha256_in_name
-from ..host_variables import variables_by_host
-from ..settings import Variables, cluster_paths
+from ..variables.host_variables import variables_by_host
+from ..variables.settings import Variables, cluster_paths
 
 _OTHER_SOURCES = ("nodenet_cluster_file", "nodenet_cluster_objects", "nodenet_cluster_api")
 

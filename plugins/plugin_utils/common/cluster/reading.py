@@ -12,10 +12,10 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
 
-from ..blank_variables import blanks_in_cluster
-from ..inner_action import load_action
-from ..settings import OF_NODE_CLUSTER, Variables, snapshot_options
-from ..templating import as_text
+from ..runtime.inner_action import load_action
+from ..runtime.templating import as_text
+from ..variables.blank_variables import blanks_in_cluster
+from ..variables.settings import OF_NODE_CLUSTER, Variables, snapshot_options
 from .node_cluster import shared_files
 
 #: The role ``node`` makes none of these checks. So for its variable, a playbook makes only those that the user sets.

@@ -22,7 +22,7 @@ from ....module_utils.cluster.mistakes import find_mistakes
 from ....module_utils.cluster.reduce import compress_items, is_proxy_config, proxy_config_text, reduce_items
 from ....module_utils.messages import one_line
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
-from ..vault import decrypted_path
+from ..runtime.vault import decrypted_path
 from .export_versions import note_versions
 from .file import no_garbage_collection
 from .known_pods import note_pod_addresses

@@ -26,7 +26,7 @@ from ....module_utils.files.content import InputError, check_not_redacted
 from ....module_utils.messages import join_first
 from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
-from ..vault import decrypted, use_vault_passwords
+from ..runtime.vault import decrypted, use_vault_passwords
 from .file import load_items, no_garbage_collection, parse_documents
 from .old_versions import as_version
 from .selection import title

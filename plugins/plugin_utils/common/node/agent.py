@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ....module_utils.agent.installed_agent import AGENT_OUTDATED
+from ..runtime.python import run_on_node
+from ..runtime.transfer import remote_state_dir
 from .agent_archive import archive_sha256
-from .python import run_on_node
-from .transfer import remote_state_dir
 
 
 def agent_arguments() -> dict[str, Any]:

@@ -15,7 +15,7 @@ from ansible.errors import AnsibleActionFail
 
 from ....module_utils.commands.persist_rules import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
-from ..settings import Variables, unstored_modules
+from ..variables.settings import Variables, unstored_modules
 from .agent import agent_arguments
 from .role_task import checked_arguments
 from .route_localnet import needs_route_localnet

@@ -14,7 +14,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
 from ....module_utils.option_table import given_options
-from ..option_variables import replacing_options
+from ..variables.option_variables import replacing_options
 
 
 def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix: str) -> dict[str, Any]:

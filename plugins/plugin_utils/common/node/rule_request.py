@@ -26,10 +26,10 @@ from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
 from ..cluster.sources import find_on_controller
-from ..evaluated_once import evaluated_once
-from ..option_variables import rewrite_messages
-from ..settings import Options, Variables
-from .transfer import ensure_on_node, remote_state_dir
+from ..runtime.transfer import ensure_on_node, remote_state_dir
+from ..variables.evaluated_once import evaluated_once
+from ..variables.option_variables import rewrite_messages
+from ..variables.settings import Options, Variables
 
 display = Display()
 

@@ -14,7 +14,7 @@ from ansible.errors import AnsibleActionFail
 
 from ..files import write_private
 from ..host_notes import HostNotes
-from ..settings import Variables, audited_modules
+from ..variables.settings import Variables, audited_modules
 from .results import results_folder
 
 #: The hosts whose results are complete.

@@ -13,7 +13,7 @@ from ansible.inventory.manager import InventoryManager, split_host_pattern
 from ansible.parsing.dataloader import DataLoader
 
 from ..report.host_ranges import compact_hosts
-from ..settings import Variables
+from ..variables.settings import Variables
 
 
 def pattern_problem(groups: Mapping[str, Sequence[str]], pattern: Any, limit: str | None) -> str:

@@ -19,8 +19,8 @@ from ansible.playbook.block import Block
 from ansible.playbook.task_include import TaskInclude
 from ansible.template import Templar
 
-from ..hooks import missing_hook
-from .running_playbook import PLAYBOOKS, RunningPlaybook, file_of, is_ours
+from ..runtime.hooks import missing_hook
+from ..runtime.running_playbook import PLAYBOOKS, RunningPlaybook, file_of, is_ours
 from .tags import ALWAYS, TaggedTask, TagOptions, reached_tasks
 
 #: Action plugins of these playbooks do the work of roles. To ignore --skip-tags would do what the user has excluded.

@@ -20,13 +20,13 @@ from ...common.report.host_ranges import compact_hosts
 from ..across.mtu import LARGE_PACKETS_LOST
 from ..connect.observed import ObservedPath
 from ..report.audit import wrap
-from .addresses import OUTSIDE_TITLE
-from .basis import outlasts_handshake, with_basis
-from .follow import Follower
-from .paths import Basis, Path, Problem, describe_step
+from .path.basis import outlasts_handshake, with_basis
+from .path.follow import Follower
+from .path.paths import Basis, Path, Problem, describe_step
 from .probe_answer import Proof
 from .probes import Probes
-from .question import Question
+from .question.addresses import OUTSIDE_TITLE
+from .question.question import Question
 from .watched import Watched
 
 #: Number of causes, endpoints or conditions that the lines name. The page has all paths.

@@ -13,7 +13,7 @@ from ....module_utils.probes.packets import datagram
 from ....module_utils.probes.tags import tcp_options
 from ..connect.pursuit import Pursuit
 from .probes import client_connections
-from .question import Question
+from .question.question import Question
 
 
 def client_command(connection: Connection, prefix: int, count: int) -> str:

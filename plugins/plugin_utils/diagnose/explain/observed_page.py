@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ....module_utils.diagnosis.cause import Status
 from ..connect.judge import loss_text
 from ..connect.observed import ObservedPath, Place, step_lines
-from .paths import Path
+from .path.paths import Path
 
 
 class Station(NamedTuple):

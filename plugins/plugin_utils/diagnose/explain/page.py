@@ -13,8 +13,8 @@ from ....module_utils.diagnosis.cause import Status
 from ...common.report.page.render import render_template
 from .answer import Answer
 from .observed_page import compare
-from .paths import Path, Problem, Visit, describe_step
-from .question import Question
+from .path.paths import Path, Problem, Visit, describe_step
+from .question.question import Question
 
 _MAX_PATHS = 50
 _UNREACHED = "unreached"

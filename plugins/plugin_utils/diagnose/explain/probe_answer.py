@@ -16,9 +16,9 @@ from ....module_utils.probes.series import RATE_LIMIT_HINT, has_stopped_working
 from ..connect.findings import MEASURED_MTU
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, refutes_mtu
 from ..connect.measurement import Result
-from .paths import Basis, Path
+from .path.paths import Basis, Path
 from .probes import Probes
-from .question import Question
+from .question.question import Question
 from .watched import Watched
 
 ENDPOINT_FAILS = Code(

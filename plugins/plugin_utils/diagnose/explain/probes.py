@@ -34,9 +34,9 @@ from ....module_utils.probes.model import (
 from ..connect.addresses import OwnAddresses, enabled_pools, is_forbidden
 from ..connect.pursuit import COPIES, Pursuit
 from ..connect.targets import SENSITIVE_PORTS
-from .names import is_loopback
-from .paths import Path
-from .question import Question
+from .path.paths import Path
+from .question.names import is_loopback
+from .question.question import Question
 
 MOST_ENDPOINTS = 20
 #: The tagged connections to a port that must get few, and at most to a frontend with many endpoints.

@@ -23,7 +23,7 @@ from ...common.bundles.states import saved_state
 from ...common.files import write_private
 from ...common.report.results import results_folder
 from .client import client_lines
-from .follow import Follower
+from .path.follow import Follower
 from .probes import Probes
 from .resolving import NameLookup
 

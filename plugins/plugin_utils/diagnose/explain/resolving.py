@@ -17,10 +17,10 @@ from ....module_utils.probes.model import TRIES, NameQuery, ProbeRequest, ProbeR
 from ....module_utils.probes.resolver import NOT_FOUND
 from ....module_utils.probes.series import RATE_LIMIT_HINT
 from ..connect.findings import DNS_SILENT
-from .addresses import read_addresses
-from .follow import Follower
-from .names import Names, family_at, identifies_host
-from .question import Question
+from .path.follow import Follower
+from .question.addresses import read_addresses
+from .question.names import Names, family_at, identifies_host
+from .question.question import Question
 
 WRONG_NAME = Code(
     "wrong-name", BROKEN, "only from `explain` with a name in DNS: the source gets no usable address for it, or that "

@@ -15,9 +15,9 @@ from ....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, loss_with_cause
 from ..connect.measurement import Result
 from ..connect.observed import Loss, ObservedPath, Place, step_lines
-from .basis import with_basis
-from .paths import Basis, Path
-from .question import Question
+from .path.basis import with_basis
+from .path.paths import Basis, Path
+from .question.question import Question
 
 PACKET_LOST = Code(
     "packet-lost", BROKEN, "only from `explain` with real packets: the last place that has seen a connection",

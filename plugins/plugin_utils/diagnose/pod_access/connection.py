@@ -19,9 +19,9 @@ from ansible.plugins.loader import get_shell_plugin
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
-from ...common.access import ACCESS, NOT_THROUGH_PODS, READS_THROUGH_PODS, audits_saves, wants_pod
-from ...common.node.time_limit import limit_connection
-from ...common.settings import Variables
+from ...common.runtime.time_limit import limit_connection
+from ...common.variables.access import ACCESS, NOT_THROUGH_PODS, READS_THROUGH_PODS, audits_saves, wants_pod
+from ...common.variables.settings import Variables
 from .client import RUN, START, ask
 from .model import Output, PodError, Target
 from .variables import api_of, of_other_hosts, settings_of, target_of

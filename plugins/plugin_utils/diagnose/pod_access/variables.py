@@ -13,12 +13,12 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ....modules.cluster_snapshot import DOCUMENTATION
-from ...common.access import ACCESS, POD, Value
 from ...common.arguments import documented_arguments
-from ...common.kubespray import kubespray_node_name
-from ...common.resolver import value_or_default
-from ...common.settings import Variables
-from ...common.variable_table import VARIABLES
+from ...common.variables.access import ACCESS, POD, Value
+from ...common.variables.kubespray import kubespray_node_name
+from ...common.variables.resolver import value_or_default
+from ...common.variables.settings import Variables
+from ...common.variables.variable_table import VARIABLES
 from .model import Settings, Target
 
 DEFAULT_IMAGE: str = VARIABLES["nodenet_pod_image"].default

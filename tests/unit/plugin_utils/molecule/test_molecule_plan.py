@@ -8,15 +8,15 @@ from __future__ import annotations
 from copy import deepcopy
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule import services
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.junit import verify_cases
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.plan import make_plan, summary
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule import services
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.junit import verify_cases
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan, summary
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import (
     ScenarioError,
     Settings,
     read_settings,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.variables import TRAITS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
 from support.proposals import running_pod
 from support.user_repository import exported_items
 

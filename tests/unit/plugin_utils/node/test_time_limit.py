@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import seconds_for
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import seconds_for
 
 
 def limit(action="metal.nodenet.kube_nat_chains", **values):

@@ -11,7 +11,7 @@ import pytest
 from ansible.errors import AnsibleActionFail
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.transfer import remote_state_dir
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.transfer import remote_state_dir
 
 
 def test_the_directory_is_not_checked_on_the_controller(tmp_path: Path) -> None:

@@ -13,10 +13,10 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import manifest_sources
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.documents import read_documents
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import manifest_sources
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.manifests.documents import read_documents
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
 from support.proposals import BASE, compared, manifest, named, proposed, shop
 
 HTTP, HTTPS = {"name": "http", "port": 80, "targetPort": "http"}, {"name": "https", "port": 443, "targetPort": "http"}

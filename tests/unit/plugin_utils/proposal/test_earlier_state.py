@@ -13,7 +13,7 @@ import random
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
 from fuzz.budget import sample_size
 from support.previews import previewed
 from support.proposals import compared, manifest, named

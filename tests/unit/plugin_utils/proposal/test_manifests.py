@@ -10,7 +10,7 @@ import json
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.proposal import propose, read_manifests
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
 from support.proposals import BASE, manifest, shop
 
 SHOP = yaml.safe_dump(shop())

@@ -9,18 +9,18 @@ import json
 from xml.etree import ElementTree
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.evidence import HostEvidence
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.stored import FACTS_FILE, PreviewFacts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.objects import ObjectKey
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.proposal.remarks import Remark, RemarkLevel
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import HostEvidence
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.remarks import Remark, RemarkLevel
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.preview import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_entries import with_remarks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.manifests.objects import ObjectKey
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.report import PreviewReport
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.stored import FACTS_FILE, PreviewFacts
 from support.builders import endpoint_slice, service
 from support.previews import previewed, sentences
 from support.proposals import BASE, manifest

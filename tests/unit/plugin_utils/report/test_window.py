@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 from ansible.template import Templar
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window_settings import resolve_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 
 def probe_lines(probes_by_host: dict[str, list[Any]]) -> list[str]:

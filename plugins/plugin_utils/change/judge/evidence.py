@@ -1,0 +1,110 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a verdict knows about one host. Nothing in it is shortened for display."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ....module_utils.expectations.results import EXPECTED, NodePaths, from_json
+from ....module_utils.felix.address_names import FLOATING_IPS
+from ...common.report.groups import ModuleResult
+from ...common.report.results import error_of
+from ...common.report.traffic import Traffic
+from .gate import Gate
+from .losses import ShownLosses, total_traffic
+
+_OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")
+
+
+class Outlook(NamedTuple):
+    """What ``commands/outlook.py`` returns about one host, besides the effects on traffic."""
+
+    #: The value of each entry, by kind.
+    before: Mapping[str, Mapping[str, str]]
+    after: Mapping[str, Mapping[str, str]]
+    addresses: Sequence[str]
+    #: Network and gateway.
+    routes: Sequence[Sequence[str]]
+    #: False if the host has too many, and has returned only the routes of its own floating IPs.
+    has_all_routes: bool
+    #: The networks that kube-proxy treats as those of pods. Only a host that gets a new pool returns them.
+    cluster_cidrs: Sequence[str]
+    #: The ``PodPlace`` of each address that a floating IP leads to. A preview has none.
+    pods: Mapping[str, str]
+
+    def changes(self, kind: str) -> Iterator[tuple[str, str | None, str | None]]:
+        """Yield each entry that changes, with its old and new value. None stands for no entry."""
+        old, new = self.before.get(kind, {}), self.after.get(kind, {})
+        return ((entry, old.get(entry), new.get(entry)) for entry in {**old, **new} if old.get(entry) != new.get(entry))
+
+
+class HostEvidence(NamedTuple):
+    """The changes of one host, and what it demands of them."""
+
+    gate: Gate
+    traffic: Traffic
+    #: Why the host can have losses that ``traffic`` lacks.
+    gaps: Sequence[str] = ()
+    #: None if the host has only kube-proxy's rules, or if it ``lacks_outlook``.
+    outlook: Outlook | None = None
+    lacks_outlook: bool = False
+    #: What a pinned plan has shown. Only these losses can be accepted.
+    shown: ShownLosses | None = None
+    #: The new values of the options that select the addresses of node ports; empty if none is known to change.
+    node_port_options: str = ""
+    #: Its part in the connections of expectations.
+    paths: NodePaths | None = None
+    is_retired: bool = False
+    #: See ``ModuleResult.lockouts``.
+    lockouts: Mapping[str, str] = {}
+    #: A real run writes the hosts with a lower number before it reads this one.
+    turn: int = 0
+
+    @property
+    def floating_ips(self) -> Collection[str]:
+        """The addresses that the host has before the change."""
+        return self.outlook.before.get(FLOATING_IPS, ()) if self.outlook else ()
+
+    @classmethod
+    def of(cls, modules: Sequence[ModuleResult], outlook: Mapping[str, Any] | None,
+           shown: ShownLosses | None = None) -> HostEvidence:
+        """Return the evidence in the results of the modules in check mode, and in that of the outlook."""
+        outlook = outlook or {}
+        gate = Gate.of_modules({module.name: module.refused_effects for module in modules},
+                               list(dict.fromkeys(name for module in modules for name in module.accepted)))
+        traffic = total_traffic(outlook.get("traffic"), [module.traffic for module in modules])
+        has_failed = bool(outlook.get("failed"))
+        entries = Outlook(*(outlook[name] for name in Outlook._fields)) if "after" in outlook else None
+        node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
+                                     for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
+        paths = from_json(outlook[EXPECTED]) if EXPECTED in outlook else None
+        return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options,
+                   paths, is_retired(modules), _lockouts(modules))
+
+
+def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:
+    return {subject: reason for module in modules for subject, reason in module.lockouts.items()}
+
+
+def is_retired(modules: Sequence[ModuleResult]) -> bool:
+    """Return whether a run removes the rules of a node's Services, and those of all other modules that it has."""
+    return all(module.removes_all for module in modules) and any(
+        module.name == "kube_nat_chains" and module.plan_sha256 for module in modules)
+
+
+def _gaps(modules: Sequence[ModuleResult], outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[str]:
+    if traffic.unfinished:
+        yield traffic.unfinished
+    if traffic.unlisted_losses:
+        yield "more connections are lost than a plan can list"
+    changing = [module for module in modules if module.changed and (module.plan_sha256 or module.diff)]
+    if outlook.get("failed") and changing:
+        yield f"the joint effect of the modules is unknown ({error_of(outlook)})"
+    if not outlook.get("traffic"):
+        yield from (f"the effects of {module.name} are unknown" for module in changing if not module.traffic)
+    yield from (f"the effects of {module.name} are unknown, because it was not compared"
+                for module in modules if not module.is_compared)

@@ -1,0 +1,113 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares the whole paths of one connection with what an expectation says about it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import IntEnum
+from typing import NamedTuple
+
+from .....module_utils.expectations.expectation import OUTSIDE, Expectation
+from .....module_utils.expectations.results import Fate, Start
+from .paths import PathEnd
+
+
+class Grade(IntEnum):
+    """How far a connection is from its expectation. A run breaks the expectation if it raises the grade."""
+
+    MET = 0
+    UNKNOWN = 1
+    #: It works, but with another source or receiver. For ``works: false``: it is not blocked, but gets no answer.
+    DIFFERENT = 2
+    PARTLY_FAILED = 3
+    FAILED = 4
+
+
+class Graded(NamedTuple):
+    """The grade of a connection, and what decides it."""
+
+    grade: Grade
+    reason: str = ""
+    host: str = ""
+    #: Whether it goes on to a node of which the run has no trace.
+    is_partial: bool = False
+
+
+_MET = Graded(Grade.MET)
+
+
+def grade_ends(expectation: Expectation, start: Start, ends: Iterable[PathEnd]) -> Graded:
+    """Return the worst grade. It is unknown if it rests on a condition that cannot be evaluated."""
+    grades = [(_if_needed(expectation, start, end) if expectation.works else _if_forbidden(start, end), end)
+              for end in ends]
+    if all(graded is _MET for graded, _end in grades):
+        return _MET._replace(is_partial=any(end.untraced for _graded, end in grades))
+    worst, end = max(grades, key=lambda pair: (pair[0].grade, not pair[1].way.condition, not pair[1].untraced))
+    worst = worst._replace(host=end.host, is_partial=bool(end.untraced) and not expectation.works)
+    best = min(graded.grade for graded, _end in grades)
+    if worst.grade in (best, Grade.UNKNOWN):
+        return worst
+    if best <= Grade.UNKNOWN and all(other.way.condition for graded, other in grades if graded.grade > Grade.UNKNOWN):
+        return worst._replace(grade=Grade.UNKNOWN, reason=f"depending on {end.way.condition}, {worst.reason}")
+    return worst._replace(grade=min(worst.grade, Grade.PARTLY_FAILED), reason=f"in part, {worst.reason}")
+
+
+def _misses_pod(start: Start, end: PathEnd) -> bool:
+    """Return whether a connection needs a rule that leads it to a pod, and has met none."""
+    way = end.way
+    if way.translated_by or end.untraced:
+        return False
+    return start.is_frontend or (start.needs_translation and not way.has_listener)
+
+
+def _if_needed(expectation: Expectation, start: Start, end: PathEnd) -> Graded:
+    way = end.way
+    if way.fate not in (Fate.PASSES, Fate.UNKNOWN):
+        return Graded(Grade.FAILED, way.reason)
+    if way.receivers:
+        if _misses_pod(start, end):
+            return Graded(Grade.FAILED, "no rule leads it to a pod")
+        if reason := _difference(expectation, start, end):
+            return Graded(Grade.DIFFERENT, reason)
+    return _MET if way.fate == Fate.PASSES else Graded(Grade.UNKNOWN, way.reason)
+
+
+def _difference(expectation: Expectation, start: Start, end: PathEnd) -> str:
+    way = end.way
+    # Only the node of its pod translates a floating IP.
+    if start.receivers and (way.translated_by or not end.untraced):
+        for receiver in way.receivers:
+            if receiver not in start.receivers:
+                return f"{way.translated_by or 'its route'} leads it to {receiver}"
+    # A pod that reaches itself is always masqueraded.
+    if expectation.masqueraded in (None, way.is_masqueraded) or list(way.receivers) == [start.source]:
+        return ""
+    return way.source_reason
+
+
+def _if_forbidden(start: Start, end: PathEnd) -> Graded:
+    way = end.way
+    if way.fate == Fate.BLOCKED:
+        return _MET
+    if way.fate == Fate.UNKNOWN:
+        return Graded(Grade.UNKNOWN, way.reason)
+    if way.is_local and not (way.translated_by or way.has_listener):
+        # The kernel rejects the request, and no later process would be the Service.
+        return _MET if start.is_frontend else Graded(Grade.DIFFERENT, "no rule keeps it from a process of the node")
+    if way.fate != Fate.PASSES:
+        return Graded(Grade.DIFFERENT, f"the request is not blocked, only {way.reason}")
+    if _misses_pod(start, end) and not way.is_local:
+        where = "back, so it can run in a loop" if way.is_sent_back and start.client == OUTSIDE else "on"
+        return Graded(Grade.DIFFERENT, f"no rule blocks it, and the node sends it {where}")
+    return Graded(Grade.FAILED, f"it gets through to {_receiver(end)}")
+
+
+def _receiver(end: PathEnd) -> str:
+    way = end.way
+    if end.untraced:
+        return f"{end.untraced}, which this run has not traced"
+    if way.translated_by:
+        return f"{way.receivers[0]}, by {way.translated_by}"
+    return "a process of the node" if way.is_local else way.receivers[0]

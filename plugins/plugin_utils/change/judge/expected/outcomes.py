@@ -1,0 +1,212 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides for all hosts together which expectations a run meets, which it breaks, and which have failed before it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from .....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
+from .....module_utils.expectations.results import EntryPaths, Fate, NodePaths, Start
+from .....module_utils.trace.model.ranges import subtract, union
+from .grades import Grade, Graded, grade_ends
+from .paths import FleetPaths, PathEnd
+
+#: Stands for label and grade if the receiver breaks a connection. These would depend on the senders in its batch.
+_ARRIVING = "from other nodes"
+
+
+class ExpectationResult(NamedTuple):
+    """The result for one connection of an expectation, or for all that pass one host."""
+
+    #: ``Expectation.text`` and ``Expectation.subject``.
+    text: str
+    subject: str
+    #: The host on which the connection begins, or the one whose change breaks it.
+    host: str
+    #: After the run; None if no connection begins on this host.
+    grade: Grade | None = None
+    is_broken: bool = False
+    #: ``ExpectedConnection.label``; empty for all connections.
+    label: str = ""
+    #: Who fails, unless entry and host say that.
+    client: str = ""
+    reason: str = ""
+    #: What an acceptance of the break covers.
+    scope: str = ""
+    #: Whether it was not traced to its end.
+    is_partial: bool = False
+
+
+class _Fleet:
+    """The answers of all hosts."""
+
+    def __init__(self, hosts: Mapping[str, NodePaths]) -> None:
+        self.hosts, self.after = hosts, FleetPaths(hosts, is_after=True)
+        self.nodes = {paths.node for paths in hosts.values()}
+        self.is_whole = all(paths.node_count <= len(self.nodes) for paths in hosts.values())
+
+    @cached_property
+    def before(self) -> FleetPaths:
+        """The paths with the old rules."""
+        return FleetPaths(self.hosts, is_after=False)
+
+    def ends(self, paths: FleetPaths, host: str, start: Start, is_after: bool) -> list[PathEnd]:
+        """Return the ends of a connection. ``is_after``: the side of its first host."""
+        ends = list(paths.ends(host, start, start.sides.ways(is_after)))
+        if self.is_whole or not start.receivers or start.client == OUTSIDE or start.is_frontend:
+            return ends
+        # A node that was not read can have the floating IP.
+        return [end._replace(untraced=end.untraced or "another node") if end.way.handover else end for end in ends]
+
+
+def judge_expectations(hosts: Mapping[str, NodePaths], moved: Collection[str] = ()) -> list[ExpectationResult]:
+    """Return at least one result for each entry. ``moved``: the floating IPs that another host takes over."""
+    fleet = _Fleet(hosts)
+    by_entry: dict[Expectation, dict[str, EntryPaths]] = defaultdict(dict)
+    for host, paths in hosts.items():
+        for entry in paths.entries:
+            by_entry[entry.expectation][host] = entry
+    results = (result for expectation, parts in by_entry.items()
+               for result in _EntryJudge(fleet, expectation, parts).results(moved))
+    return [result for result in dict.fromkeys(results) if result.is_broken or not hosts[result.host].is_retired]
+
+
+class _EntryJudge:
+    """One expectation."""
+
+    def __init__(self, fleet: _Fleet, expectation: Expectation, parts: Mapping[str, EntryPaths]) -> None:
+        self._fleet, self._expectation, self._parts = fleet, expectation, parts
+        self._starts = [(host, start) for host, part in parts.items() for start in part.starts]
+        self._empty = ExpectationResult(expectation.text, expectation.subject, "")
+
+    def results(self, moved: Collection[str]) -> Iterator[ExpectationResult]:
+        """Yield the results of all hosts."""
+        for host, part in self._parts.items():
+            yield self._empty._replace(host=host)
+            for problem in part.problems:
+                grade = Grade.FAILED if problem.is_certain else Grade.UNKNOWN
+                yield self._empty._replace(host=host, grade=grade, is_broken=problem.is_broken, reason=problem.reason,
+                                           scope=_scope("", grade))
+        served = {start.label for _host, start in self._starts if not start.served_by}
+        for host, start in self._starts:
+            is_avoided = start.served_by and (start.label in served or not self._fleet.nodes >= {*start.served_by})
+            if not is_avoided and not (start.address in moved and _is_released(start)):
+                yield from self._of_start(host, start)
+        if not self._fleet.is_whole:
+            yield from self._of_receivers()
+
+    def _grade(self, paths: FleetPaths, host: str, start: Start, is_after: bool) -> Graded:
+        return grade_ends(self._expectation, start, self._fleet.ends(paths, host, start, is_after))
+
+    def _of_start(self, host: str, start: Start) -> Iterator[ExpectationResult]:
+        ends = self._fleet.ends(self._fleet.after, host, start, is_after=True)
+        after = grade_ends(self._expectation, start, ends)
+        if after.grade == Grade.MET:
+            yield self._empty._replace(host=host, grade=Grade.MET, is_partial=after.is_partial)
+            return
+        breaks = [] if start.is_excused else list(self._breaks(host, start, ends))
+        yield from breaks
+        if not (breaks or start.has_vanished):
+            yield self._result(host, start, after)
+
+    def _breaks(self, host: str, start: Start, ends: Sequence[PathEnd]) -> Iterator[ExpectationResult]:
+        """Yield what the run causes."""
+        old_ends = self._fleet.ends(self._fleet.before, host, start, is_after=False)
+        new_ends = [end for end in ends if not end.way.is_excused]
+        after = grade_ends(self._expectation, start, new_ends)
+        if after.grade == Grade.MET:
+            return
+        before = grade_ends(self._expectation, start,
+                            [end for end in old_ends if not end.way.is_excused] or old_ends).grade
+        if start.is_new:
+            before = self._grade_of_new(host, start)
+        if not self._expectation.works and before >= Grade.PARTLY_FAILED:
+            is_worse = self._opens_more(start, old_ends, new_ends)
+        else:
+            is_worse = after.grade > before
+        if is_worse or self._fails_first_write(host, after):
+            yield self._blamed(host, start, after, before)
+        elif self._expectation.works and after.grade == before == Grade.PARTLY_FAILED:
+            yield from self._further_breaks(host, start, old_ends, new_ends)
+
+    def _opens_more(self, start: Start, old: Sequence[PathEnd], new: Sequence[PathEnd]) -> bool:
+        """Return whether a forbidden connection gets through for more clients, or at more addresses."""
+        was_open, is_open = ([end.way for end in ends if not end.way.condition
+                              and grade_ends(self._expectation, start, [end]).grade == Grade.FAILED]
+                             for ends in (old, new))
+        sources, destinations = union(way.sources for way in was_open), union(way.destinations for way in was_open)
+        return any(subtract(way.sources, sources) or (start.is_frontend and subtract(way.destinations, destinations))
+                   for way in is_open)
+
+    def _further_breaks(self, host: str, start: Start, old: Sequence[PathEnd],
+                        new: Sequence[PathEnd]) -> Iterator[ExpectationResult]:
+        """Yield a break if a connection that has failed in part now also fails on a host that the run changes."""
+        failed = {end.host for end in old if grade_ends(self._expectation, start, [end]).grade != Grade.MET}
+        worked = {end.host for end in old} - failed
+        after = grade_ends(self._expectation, start, [end for end in new if end.host in worked])
+        if after.grade > Grade.UNKNOWN:
+            yield self._blamed(host, start, after._replace(grade=Grade.PARTLY_FAILED), Grade.MET)
+
+    def _fails_first_write(self, host: str, after: Graded) -> bool:
+        """A node without rules has nothing that could get worse, so its first ones must meet the entry."""
+        is_certain = after.grade > Grade.UNKNOWN and not after.is_partial
+        return is_certain and all(self._fleet.hosts[name].is_first_write for name in (host, after.host))
+
+    def _grade_of_new(self, host: str, start: Start) -> Grade:
+        """Return the grade that a connection inherits, if the entry has not covered it on its host before."""
+        if not self._expectation.works:
+            return Grade.MET
+        if self._parts[host].was_unresolved:
+            return Grade.FAILED
+        return self._old_grades.get(start.label, max(self._old_grades.values(), default=Grade.FAILED))
+
+    @cached_property
+    def _old_grades(self) -> dict[str, Grade]:
+        """The worst grade of each label before the run."""
+        grades: dict[str, Grade] = {}
+        for host, start in self._starts:
+            if not start.is_new:
+                grade = self._grade(self._fleet.before, host, start, is_after=False).grade
+                grades[start.label] = max(grade, grades.get(start.label, grade))
+        return grades
+
+    def _blamed(self, host: str, start: Start, after: Graded, before: Grade) -> ExpectationResult:
+        """Return a break. It is that of a later host, if its change alone is enough."""
+        result = self._result(host, start, after)._replace(is_broken=True, scope=_scope(start.label, after.grade))
+        if after.host == host or start.is_new or self._grade(self._fleet.after, host, start, False).grade <= before:
+            return result
+        return result._replace(host=after.host, client=result.client or host, reason=after.reason, scope=_ARRIVING)
+
+    def _result(self, host: str, start: Start, after: Graded) -> ExpectationResult:
+        names_client = start.client == PODS and start.source != self._expectation.source
+        return self._empty._replace(host=host, grade=Grade.UNKNOWN if after.is_partial else after.grade,
+                                    label=start.label, client=start.source if names_client else "",
+                                    reason=after.reason if after.host == host else f"on {after.host}, {after.reason}")
+
+    def _of_receivers(self) -> Iterator[ExpectationResult]:
+        """Yield a break for each destination that no sender can reach any more, because some were not read."""
+        for host, part in self._parts.items():
+            for addresses, protocol, port in part.served:
+                for address in addresses:
+                    old, new = (side.arriving(host, address, protocol, port)
+                                for side in (self._fleet.before, self._fleet.after))
+                    is_closed = all(way.fate not in (Fate.PASSES, Fate.UNKNOWN) for way in new)
+                    if is_closed and any(way.fate == Fate.PASSES for way in old):
+                        reason = next((way.reason for way in new if way not in old), "")
+                        yield self._empty._replace(host=host, grade=Grade.FAILED, is_broken=True, client="other nodes",
+                                                   label=f"{address} {port}/{protocol}", reason=reason, scope=_ARRIVING)
+
+
+def _scope(label: str, grade: Grade) -> str:
+    return f"{label} grade {grade.value}"
+
+
+def _is_released(start: Start) -> bool:
+    """Return whether the host stops translating an address that the entry does not tie to it."""
+    old, new = (any(way.translated_by for way in start.sides.ways(is_after)) for is_after in (False, True))
+    return old and not new and (start.arrives_anywhere or not start.needs_translation)

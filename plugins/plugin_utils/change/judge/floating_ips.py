@@ -1,0 +1,165 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Follows each floating IP across all hosts: where it goes, and whether it is shown to work there."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from ipaddress import ip_address, ip_network
+from typing import Any, NamedTuple
+
+from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.surroundings import PodPlace
+from ...common.cluster.known_pods import noted_pod_addresses
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.traffic import Change
+from .evidence import HostEvidence
+
+
+class Obstacle(NamedTuple):
+    """Why connections to a floating IP are not shown to work."""
+
+    text: str
+    #: False if only the proof is missing.
+    is_certain: bool = True
+
+
+class FleetFloatingIP:
+    """One floating IP on all hosts."""
+
+    def __init__(self, address: str, hosts: Mapping[str, HostEvidence], changes: Mapping[str, Sequence[Change]],
+                 unread: Sequence[str]) -> None:
+        """``changes``: of connections from elsewhere to the address, by host. ``unread``: hosts without routes."""
+        self.address, self._hosts, self._changes, self._unread = address, hosts, changes, unread
+        self._outlooks = {host: evidence.outlook for host, evidence in hosts.items() if evidence.outlook}
+        #: The pod by host.
+        self.before, self.after = (
+            {host: pod for host, outlook in self._outlooks.items()
+             if (pod := getattr(outlook, side).get(FLOATING_IPS, {}).get(address))} for side in ("before", "after"))
+        self.left = [host for host in self.before if host not in self.after]
+        self.joined = [host for host in self.after if host not in self.before]
+        self.with_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
+
+    @cached_property
+    def unchecked(self) -> list[str]:
+        """The hosts whose route to the address is unknown."""
+        return [host for host, outlook in self._outlooks.items()
+                if not (outlook.has_all_routes or host in self.before or host in self.after)]
+
+    @property
+    def is_taken_over(self) -> bool:
+        """Whether it leaves a host, and another one is shown to deliver its connections."""
+        return bool(self.left and self.after) and self.obstacle is None and not self.arrives_late
+
+    @property
+    def arrives_late(self) -> bool:
+        """Whether a play removes it before the run has read a host that will have it."""
+        return any(all(self._hosts[old].turn < self._hosts[new].turn for new in self.after) for old in self.left)
+
+    @cached_property
+    def obstacle(self) -> Obstacle | None:
+        """The first reason against the hosts that will have the address; a certain one if there is any."""
+        obstacles = [*filter(None, map(self._obstacle_on, self.after)), *self._misdirections()]
+        if self.left and self._unread:
+            obstacles.append(Obstacle(f"the addresses and routes of {compact_hosts(self._unread)} are unknown", False))
+        if self.after and (self.left or self.joined) and self.unchecked:
+            obstacles.append(Obstacle(f"the routes on {compact_hosts(self.unchecked)} are too many to check. Make sure "
+                                      f"that they lead it to {next(iter(self.after))}", False))
+        return min(obstacles, key=lambda obstacle: not obstacle.is_certain, default=None)
+
+    @property
+    def losing_pod(self) -> list[str]:
+        """The hosts on which it could work, and now leads to an address without a pod."""
+        return [host for host in self.with_other_pod if self._place(host, self.after) == PodPlace.ABSENT
+                and self._place(host, self.before) != PodPlace.ABSENT]
+
+    @property
+    def unconfirmed_pods(self) -> list[str]:
+        """The addresses that replace its old pod, and of which nothing shows that a pod has them."""
+        return [pod for host, pod in self.after.items() if self.before and pod not in self.before.values()
+                and self._place(host, self.after) == PodPlace.UNKNOWN]
+
+    @property
+    def is_routed(self) -> bool:
+        """Whether an address or a route of some host leads it to a host that will have it."""
+        gateways = self._gateways
+        return any(self.address in self._outlooks[host].addresses or "" in gateways.get(host, ())
+                   or any(not others.isdisjoint(self._outlooks[host].addresses) for others in gateways.values())
+                   for host in self.after)
+
+    def _place(self, host: str, pods: Mapping[str, str]) -> str | None:
+        return self._outlooks[host].pods.get(pods[host])
+
+    def _obstacle_on(self, host: str) -> Obstacle | None:
+        changes, place = self._changes.get(host, ()), self._place(host, self.after)
+        failures = {change.failure for change in changes}
+        if place == PodPlace.ABSENT or Failure.NO_POD in failures:
+            return Obstacle(f"no pod on {host} has the address {self.after[host]}")
+        if place == PodPlace.REMOTE or Failure.REMOTE_POD in failures:
+            return Obstacle(f"its pod is not on {host}, so clients outside get no replies")
+        return self._obstacle_in_rules(host, changes)
+
+    def _obstacle_in_rules(self, host: str, changes: Sequence[Change]) -> Obstacle | None:
+        is_delivered = any(outcome.endpoint for change in changes for outcome in change.after)
+        if is_delivered and not any(change.is_loss for change in changes):
+            return None
+        if any(change.failure for change in changes):
+            return Obstacle(f"a rule on {host} stops the connections to its pod")
+        if changes or self._hosts[host].gaps or host in self.joined:
+            return Obstacle(f"nothing shows that {host} delivers the connections to its pod", False)
+        # The host has had the address, and all its connections stay as they are.
+        return None
+
+    def _misdirections(self) -> Iterator[Obstacle]:
+        """Yield what leads the address to a host that will not have its rules."""
+        others = {host: outlook for host, outlook in self._outlooks.items() if host not in self.after}
+        if owners := [host for host, outlook in others.items() if self.address in outlook.addresses]:
+            yield Obstacle(f"it is an address of {compact_hosts(owners)}")
+        for host, gateways in self._gateways.items():
+            yield from (Obstacle(f"the route on {host} leads it to {other}") for other, outlook in others.items()
+                        if not gateways.isdisjoint(outlook.addresses))
+
+    @cached_property
+    def _gateways(self) -> dict[str, set[str]]:
+        """The gateways of the most specific route on each host. A route to a link has an empty one."""
+        gateways = {}
+        for host, outlook in self._outlooks.items():
+            routes = [(ip_network(network, strict=False), gateway) for network, gateway in outlook.routes]
+            matching = [(network.prefixlen, gateway) for network, gateway in routes
+                        if ip_address(self.address) in network]
+            if matching and host not in self.unchecked:
+                gateways[host] = {gateway for length, gateway in matching if length == max(matching)[0]}
+        return gateways
+
+
+def places_by_objects(places: Mapping[str, str], host: str, sent: Iterable[Mapping[str, Any]]) -> dict[str, str]:
+    """Return ``pods`` of an outlook, with what the Pods show where routes do not. ``sent``: the modules' options."""
+    result = dict(places)
+    for options in sent:
+        pods = noted_pod_addresses(str(options.get("cluster_sha256")))
+        names = {host, options.get("node_name") or host, *(options.get("node_candidates") or ())}
+        for address in (address for address, place in places.items() if place == PodPlace.UNKNOWN):
+            if pods.lacks(address):
+                result[address] = PodPlace.ABSENT.value
+            elif pods.nodes.get(address) in names:
+                result[address] = PodPlace.HERE.value
+    return result
+
+
+def fleet_floating_ips(hosts: Mapping[str, HostEvidence], failed: Collection[str]) -> list[FleetFloatingIP]:
+    """Return each floating IP that a host has before or after the change. ``failed``: the hosts without evidence."""
+    changes: dict[str, dict[str, list[Change]]] = defaultdict(lambda: defaultdict(list))
+    addresses: dict[str, None] = {}
+    for host, evidence in hosts.items():
+        for change in evidence.traffic.known_changes:
+            if change.floating_ip and not change.is_only_from_node:
+                changes[change.floating_ip][host].append(change)
+        if outlook := evidence.outlook:
+            addresses.update(dict.fromkeys([*outlook.before.get(FLOATING_IPS, ()),
+                                            *outlook.after.get(FLOATING_IPS, ())]))
+    unread = [*failed, *(host for host, evidence in hosts.items() if evidence.lacks_outlook)]
+    return [FleetFloatingIP(address, hosts, changes[address], unread) for address in addresses]

@@ -1,0 +1,66 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the variables of one host refuse, and which names they accept."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.trace.compare.effects import LOSSES
+from ...common.report.results import ACCEPTED, REFUSED_EFFECTS
+from ...common.report.traffic import Change
+from ...common.variables.resolver import resolve
+from ...common.variables.settings import KUBE_PROXY, Variables, role_variables
+
+REFUSING = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
+_ACCEPTING = ("nodenet_accept", "node_accept")
+
+
+class Gate(NamedTuple):
+    """The demands of one host on a verdict."""
+
+    #: The values of the option ``refuse`` that any module has.
+    refused: Sequence[str] = ()
+    #: See ``accepted_names.py``.
+    accepted: Sequence[str] = ()
+    #: The values that each module has. A module that is missing has all.
+    by_module: Mapping[str, Sequence[str]] = {}
+
+    @classmethod
+    def of(cls, variables: Variables) -> Gate:
+        """Return the gate of a plan, a role or apply. Raises ``AnsibleActionFail``."""
+        # A loss can come from several modules together, so any variable refuses those of all.
+        of_all = [LOSSES] if LOSSES in _items(variables, REFUSING) else []
+        by_module = {}
+        for module in MODULE_ORDER:
+            [own] = role_variables(module)["refuse"]
+            names = ("nodenet_refuse", "node_refuse" if variables.read(own) is None else own)
+            by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
+        return cls.of_modules(by_module, _items(variables, _ACCEPTING))
+
+    @classmethod
+    def of_modules(cls, by_module: Mapping[str, Sequence[str]], accepted: Sequence[str]) -> Gate:
+        """Return the gate of modules that refuse these effects."""
+        return cls(list(dict.fromkeys(effect for effects in by_module.values() for effect in effects)), accepted,
+                   by_module)
+
+    def refused_by(self, module: str) -> Sequence[str]:
+        """Return the effects that the changes of a module must not have."""
+        return self.by_module.get(module, self.refused)
+
+    def refuses(self, effect: str, change: Change) -> bool:
+        """Return whether a module that can cause a change refuses this effect of it."""
+        is_of_service = bool(change.service) and not change.entries
+        modules = [module for module in self.by_module if (module == KUBE_PROXY) == is_of_service]
+        return any(effect in self.by_module[module] for module in modules) if modules else effect in self.refused
+
+    def as_fields(self, module: str = "") -> dict[str, Any]:
+        """Return the keys that the recorded result of a module gets."""
+        return {REFUSED_EFFECTS: list(self.refused_by(module)), ACCEPTED: list(self.accepted)}
+
+
+def _items(variables: Variables, names: Iterable[str]) -> list[str]:
+    return list(dict.fromkeys(item.strip() for name in names for item in resolve(variables, name)))

@@ -1,0 +1,79 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The losses of one node: what a plan stores of them, and which of them it did not show."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ....module_utils.trace.compare.effects import STOPS
+from ...common.report.traffic import PLAN, Change, Traffic, add_traffic, read_traffic
+
+Result = Mapping[str, Any]
+
+
+def node_traffic(results: Mapping[str, Result], outlook: Result | None) -> Traffic:
+    """Return what the modules of a node change together. ``results``: theirs in check mode, by module."""
+    return total_traffic((outlook or {}).get("traffic"), [result.get("traffic") for result in results.values()])
+
+
+def total_traffic(joint: Result | None, of_modules: Sequence[Result | None]) -> Traffic:
+    """Return the same from the fields ``traffic``: that of all modules together if there is one, or else theirs."""
+    return add_traffic([read_traffic(field) for field in ([joint] if joint else of_modules) if field], PLAN)
+
+
+def loss_keys(traffic: Traffic, moved: Collection[str] = ()) -> list[str]:
+    """Return what a plan stores of the losses that it has shown. ``moved``: floating IPs that another host gets."""
+    return sorted({key for change in traffic.known_changes if change.after_move_of(moved).is_loss
+                   for key in _keys(change)})
+
+
+def _keys(change: Change) -> list[str]:
+    """Return a key for each kind of client. Keys have no addresses of the node, because each new pod adds one."""
+    targets = [" ".join(change.entries) or change.subject]
+    if change.port:
+        targets = [f"{address} {change.port}" for address in change.addresses or ["node"]]
+    connections = " ".join(filter(None, (change.family, change.service, change.protocol)))
+    return [f"{connections} {target} from {clients}" for target in targets for clients in change.failing_clients]
+
+
+class ShownLosses(NamedTuple):
+    """The losses of one node in a plan."""
+
+    keys: Collection[str]
+    #: Whether the plan is in a format before 5. Its keys are then the texts of dropped and rejected connections.
+    is_old: bool = False
+    #: Whether it is in a format before 6, which has only the first losses of a node.
+    is_shortened: bool = False
+    #: The subjects of its harms; None before format 6. The keys of formats before 8 also have floating IPs that move.
+    subjects: Collection[str] | None = None
+    #: Whether other losses are refused without a gate.
+    is_strict: bool = False
+
+    def unshown(self, traffic: Traffic, is_as_planned: bool, movable: Collection[str] = ()) -> Iterator[str]:
+        """Yield the losses that the plan did not show, except those of the floating IPs in ``movable``.
+
+        ``is_as_planned``: the rules change exactly as in the plan, which then has said what its list leaves out.
+        """
+        has_said_more = self.is_shortened and self.keys and is_as_planned
+        changes = traffic.changes if has_said_more else traffic.known_changes
+        yield from (change.text for change in changes
+                    if change.after_move_of(movable).is_loss and not self.has(change, is_as_planned))
+        if not (self.keys and is_as_planned):
+            yield from _unknown_losses(traffic)
+
+    def has(self, change: Change, is_as_planned: bool = False) -> bool:
+        """Return whether the plan has shown these lost connections."""
+        if not self.is_old:
+            return all(key in self.keys for key in _keys(change))
+        text = " ".join(filter(None, (change.service, change.protocol, change.destination, "from", change.source)))
+        # Releases differ in their names for the connections to a range.
+        may_have_other_name = bool(self.keys) and is_as_planned and not change.service
+        return STOPS.isdisjoint(change.effects) or text in self.keys or may_have_other_name
+
+
+def _unknown_losses(traffic: Traffic) -> Sequence[str]:
+    unlisted = "more lost connections than a plan can list" if traffic.unlisted_losses else ""
+    return [text for text in (unlisted, traffic.unfinished) if text]

@@ -1,0 +1,317 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides once for all hosts whether a change has a loss, has none, or may have one, and what is refused.
+
+Plans, previews, ``apply``, the roles and JUnit only read the result. It uses no text of a report.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache, cached_property
+from typing import NamedTuple
+
+from ....module_utils.expectations.results import NodePaths
+from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
+from ....module_utils.text_enum import TextEnum
+from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
+from ...common.report.traffic import Change
+from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups
+from .evidence import HostEvidence
+from .expected.grades import Grade
+from .expected.outcomes import ExpectationResult, judge_expectations
+from .floating_ips import FleetFloatingIP, fleet_floating_ips
+from .remarks import Remark, RemarkLevel, Remarks
+
+#: The subject in the one exact name for all losses of nodes whose rules are removed.
+_REMOVAL = "removal"
+
+
+class Risk(TextEnum):
+    """What a change does to connections that could work before."""
+
+    LOSS = "loss"
+    UNKNOWN = "unknown"
+    NO_LOSS = "no loss"
+
+
+class Ruling(TextEnum):
+    """What the gate of a host does with a harm."""
+
+    REFUSED = "refused"
+    ACCEPTED = "accepted"
+    #: The variables do not refuse its kind.
+    REPORTED = "reported"
+
+
+class Harm(NamedTuple):
+    """A loss, something that may hide one, or another effect that a preview refuses."""
+
+    risk: Risk
+    #: The Service, floating IP, pool, range or object, as users accept it. A harm without one cannot be accepted.
+    subject: str
+    #: The values of ``refuse`` that refuse it. Without any, it is refused without a gate.
+    refused_by: tuple[str, ...] = (LOSSES,)
+    #: Says what ``connections`` do not show.
+    reason: str = ""
+    #: In a preview: the remark that states it.
+    remark: Remark | None = None
+    connections: tuple[Change, ...] = ()
+    hosts: tuple[str, ...] = ()
+    ruling: Ruling = Ruling.REPORTED
+    #: False if a pinned plan did not show it.
+    is_shown: bool = True
+    #: The result for an expectation that the run breaks.
+    broken: ExpectationResult | None = None
+
+    @property
+    def names(self) -> set[str]:
+        """The subject, and what else the summary calls it."""
+        if not self.subject:
+            return set()
+        if self.remark:
+            return {self.subject, self.remark.key.title, self.remark.key.path}
+        if "/" in self.subject and any(change.service.startswith(f"{self.subject}:") for change in self.connections):
+            return {self.subject, f"Service/{self.subject}"}
+        return {self.subject}
+
+    @property
+    def key(self) -> str:
+        """What a plan stores of a harm without connections."""
+        return f"{self.subject}: {self.reason}"
+
+    def acceptances(self, evidence: HostEvidence) -> dict[str, set[LostGroup]]:
+        """Return the groups by subject, for each exact name that can accept the harm. A refusal prints the first."""
+        own = {self.subject: self.groups(evidence)}
+        if not evidence.is_retired:
+            return own
+        # Other nodes still have the Services. A floating IP or an expectation may depend on this one.
+        is_unique = not self.connections or any(change.floating_ip for change in self.connections)
+        return {_REMOVAL: {LostGroup(self.subject if is_unique else _REMOVAL)}, **own}
+
+    def groups(self, evidence: HostEvidence) -> set[LostGroup]:
+        """Return what an exact name must cover to accept the harm on a host."""
+        if self.connections:
+            return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
+        if not self.refused_by:
+            return {LostGroup(self.reason)}
+        # The reason names hosts and pods, which differ with each batch.
+        return {LostGroup(f"{self.subject} {self.risk.value} {self.remark.key.title if self.remark else ''}")}
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """The harms of a change on all hosts."""
+
+    harms: Sequence[Harm] = ()
+    floating_ips: Sequence[FleetFloatingIP] = ()
+    #: The floating IPs that leave a host without a loss, because another one delivers their connections.
+    taken_over: frozenset[str] = frozenset()
+    #: The accepted entries that cover nothing on any host, each with the hosts that have it.
+    unused: Mapping[str, list[str]] = field(default_factory=dict)
+    has_failed_hosts: bool = False
+    #: The names that accept what is refused, and no other loss. An extra variable replaces the names that are
+    #: accepted now, so these cover the accepted losses, too.
+    exact_names: Sequence[str] = ()
+    expectations: Sequence[ExpectationResult] = ()
+
+    @property
+    def risk(self) -> Risk:
+        """The answer for the whole change, whatever is accepted."""
+        risks = {harm.risk for harm in self.harms}
+        if Risk.LOSS in risks:
+            return Risk.LOSS
+        return Risk.UNKNOWN if Risk.UNKNOWN in risks or self.has_failed_hosts else Risk.NO_LOSS
+
+    @property
+    def refused(self) -> list[Harm]:
+        """The harms that stop a run."""
+        return [harm for harm in self.harms if harm.ruling == Ruling.REFUSED]
+
+    def accept_option(self, is_pinned: bool = False) -> str:
+        """Return the arguments that accept what is refused and can be accepted; empty if there is no such harm.
+
+        A pin limits each name to the losses of its plan, so the names need no codes.
+        """
+        if not any(harm.subject and harm.is_shown for harm in self.refused):
+            return ""
+        subjects = {harm.subject for harm in self.harms} if is_pinned else set()
+        bare = {name: name.partition("@")[0] for name in self.exact_names}
+        return accept_option(subject if subject in subjects else name for name, subject in bare.items())
+
+    def harms_of(self, subjects: Iterable[str], hosts: Collection[str]) -> list[Harm]:
+        """Return the harms of some subjects that concern some of the hosts."""
+        return [harm for subject in subjects for harm in self._by_subject.get(subject, ())
+                if not set(harm.hosts).isdisjoint(hosts)]
+
+    @cached_property
+    def _by_subject(self) -> dict[str, list[Harm]]:
+        by_subject = defaultdict(list)
+        for harm in self.harms:
+            by_subject[harm.subject].append(harm)
+        return by_subject
+
+
+def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remarks: Remarks | None = None,
+          taken_over: Collection[str] = (), other_paths: Mapping[str, NodePaths] | None = None) -> Verdict:
+    """Return the verdict. ``failed``: the hosts without evidence. ``remarks``: those of a preview.
+
+    ``taken_over`` and ``other_paths``: those of an earlier verdict about all hosts, if these are only some of them.
+    """
+    floating_ips = fleet_floating_ips(hosts, failed)
+    moved = frozenset([*taken_over, *(floating.address for floating in floating_ips if floating.is_taken_over)])
+    expectations = _expectations(hosts, other_paths or {}, moved)
+    harms = [*(harm._replace(hosts=(host,)) for host, evidence in hosts.items() for harm in _of_host(evidence, moved)),
+             *_of_expectations(expectations),
+             *(harm for floating in floating_ips for harm in _of_floating_ip(floating)),
+             *(harm for remark, its_hosts in (remarks or {}).items()
+               for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
+    ruled, used = _ruled(harms, hosts)
+    return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
+                   _exact_names(ruled, hosts), expectations)
+
+
+def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths],
+                  moved: Collection[str]) -> list[ExpectationResult]:
+    paths = {host: evidence.paths for host, evidence in hosts.items() if evidence.paths}
+    return [result for result in judge_expectations({**other_paths, **paths}, moved) if result.host in hosts]
+
+
+def _of_expectations(results: Iterable[ExpectationResult]) -> Iterator[Harm]:
+    for result in results:
+        if result.is_broken:
+            risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
+            yield Harm(risk, result.subject, (), f"{result.text}: {result.scope}", hosts=(result.host,),
+                       broken=result._replace(host="", client=""))
+
+
+def _unused_entries(hosts: Mapping[str, HostEvidence], used: Collection[str]) -> dict[str, list[str]]:
+    unused = defaultdict(list)
+    for host, evidence in hosts.items():
+        for entry in evidence.gate.accepted:
+            if entry not in used:
+                unused[entry].append(host)
+    return unused
+
+
+def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
+    lost = defaultdict(list)
+    for change in evidence.traffic.known_changes:
+        if change.after_move_of(moved).is_loss:
+            for subject in change.causes:
+                lost[subject].append(change)
+    yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
+    for subject, reason in evidence.lockouts.items():
+        yield Harm(Risk.UNKNOWN if subject == UNKNOWN_LOCKOUT else Risk.LOSS, subject, (), reason)
+    # A gap can hide any effect of any subject.
+    yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
+    for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
+        yield from _of_effect(evidence, effect)
+
+
+def _of_effect(evidence: HostEvidence, effect: str) -> Iterator[Harm]:
+    changes = [change for change in evidence.traffic.known_changes if effect in change.effects]
+    risk = Risk.UNKNOWN if effect == Effect.UNKNOWN else Risk.NO_LOSS
+    for change in changes:
+        if risk == Risk.NO_LOSS and not evidence.gate.refuses(effect, change):
+            continue
+        for subject in change.causes if risk == Risk.UNKNOWN else [""]:
+            yield Harm(risk, subject, (effect,), f"{change.subject} has the effect {effect}", connections=(change,))
+    if evidence.traffic.effects.get(effect, 0) > len(changes):
+        yield Harm(risk, "", (effect,), f"more connections than a plan lists have the effect {effect}")
+
+
+def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
+    """Yield what the rules of each host alone need not show."""
+    if floating.left and floating.after and (obstacle := floating.obstacle):
+        yield Harm(Risk.LOSS if obstacle.is_certain else Risk.UNKNOWN, floating.address, reason=obstacle.text,
+                   hosts=(*floating.left, *floating.joined, *floating.with_other_pod))
+    for host in floating.losing_pod:
+        yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,))
+
+
+def _of_remark(remark: Remark, hosts: tuple[str, ...]) -> Iterator[Harm]:
+    if remark.level == RemarkLevel.WARNING:
+        return
+    for subject in remark.subjects:
+        if remark.level == RemarkLevel.LOSS:
+            yield Harm(Risk.LOSS, subject, remark=remark, hosts=hosts)
+        else:
+            # With more input, this could be a loss.
+            refused_by = (Effect.UNKNOWN.value, LOSSES) if remark.lacks_input else (Effect.UNKNOWN.value,)
+            yield Harm(Risk.UNKNOWN, subject, refused_by, remark=remark, hosts=hosts)
+
+
+def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[list[Harm], set[str]]:
+    """Return each harm with its ruling, once for each of its hosts, and the accepted names that are in use."""
+    names_of = cache(AcceptedNames)
+    accepted = {host: names_of(tuple(evidence.gate.accepted)) for host, evidence in hosts.items()}
+    ruled = []
+    used: set[str] = set()
+    for harm in harms:
+        for host in harm.hosts:
+            evidence, is_covered = hosts[host], False
+            if harm.subject and evidence.gate.accepted:
+                bare = accepted[host].covering(harm.names)
+                used.update(bare)
+                is_covered = bool(bare)
+                for subject, groups in harm.acceptances(evidence).items():
+                    exact = [accepted[host].covering_group(subject, group, host) for group in groups]
+                    used.update(*exact)
+                    is_covered |= all(exact)
+            is_shown = _is_shown(harm, evidence)
+            ruling = Ruling.REPORTED
+            if is_covered and is_shown:
+                ruling = Ruling.ACCEPTED
+            elif _is_refused(harm, evidence, is_shown):
+                ruling = Ruling.REFUSED
+            ruled.append(harm._replace(hosts=(host,), ruling=ruling, is_shown=is_shown))
+    return ruled, used
+
+
+def _is_refused(harm: Harm, evidence: HostEvidence, is_shown: bool) -> bool:
+    """A strict window compares its other losses on each node. Those of a floating IP depend on all nodes."""
+    if evidence.shown and evidence.shown.is_strict and not is_shown and harm.subject in evidence.floating_ips:
+        return True
+    return not harm.refused_by or any(effect in evidence.gate.refused for effect in harm.refused_by)
+
+
+def _joined(ruled: Iterable[Harm]) -> list[Harm]:
+    """Return each harm once for all hosts on which it is alike."""
+    alike: dict[Harm, tuple[dict[str, None], dict[Change, None]]] = defaultdict(lambda: ({}, {}))
+    for harm in ruled:
+        hosts, connections = alike[harm._replace(hosts=(), connections=())]
+        hosts.update(dict.fromkeys(harm.hosts))
+        connections.update(dict.fromkeys(harm.connections))
+    return [harm._replace(hosts=tuple(hosts), connections=tuple(connections))
+            for harm, (hosts, connections) in alike.items()]
+
+
+def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> list[str]:
+    groups: dict[str, set[LostGroup]] = defaultdict(set)
+    harmed: dict[str, set[str]] = defaultdict(set)
+    for harm in ruled:
+        if harm.subject and harm.is_shown and harm.ruling != Ruling.REPORTED:
+            subject, its_groups = next(iter(harm.acceptances(hosts[harm.hosts[0]]).items()))
+            groups[subject] |= its_groups
+            harmed[subject].update(harm.hosts)
+    names = []
+    for subject, its_groups in groups.items():
+        # A loss on all hosts that were read is also accepted on those of other batches.
+        is_anywhere = len(harmed[subject]) == len(hosts) or any(group.moves_with_pods for group in its_groups)
+        names.append(exact_name(subject, its_groups, () if is_anywhere and subject != _REMOVAL else harmed[subject]))
+    return sorted(names)
+
+
+def _is_shown(harm: Harm, evidence: HostEvidence) -> bool:
+    if evidence.shown is None or not harm.subject:
+        return True
+    subjects = evidence.shown.subjects
+    if harm.subject in evidence.floating_ips and subjects is not None and harm.subject not in subjects:
+        return False
+    if harm.connections:
+        return all(evidence.shown.has(change) for change in harm.connections)
+    return harm.key in evidence.shown.keys

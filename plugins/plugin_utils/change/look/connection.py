@@ -1,0 +1,42 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Handles the connection to a node whose rules change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ansible.errors import AnsibleConnectionFailure
+from ansible.plugins.connection import ConnectionBase
+
+from ...common.report.results import UNREACHABLE
+from ...common.variables.settings import Variables
+
+_SSH_PORT = 22
+
+
+def failing_if_lost(run: Callable[[], dict[str, Any]], variables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the result of ``run``. Outside of the playbook apply, Ansible handles a lost connection as usual."""
+    try:
+        return run()
+    except AnsibleConnectionFailure as error:
+        if not variables.get("fleet_applying"):
+            raise
+        return {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable_node": True}
+
+
+def reconnect(connection: Any) -> None:
+    """Close a connection: only a new one proves that the node can still be reached after a change."""
+    # A plugin that does not override reset() connects anew for every command.
+    if type(connection).reset is not ConnectionBase.reset:
+        connection.reset()
+
+
+def server_of(action: Any, variables: Variables) -> dict[str, Any] | None:
+    """Return the option ``keep_reachable`` for the host of a task; None if Ansible runs on that host itself."""
+    if str(action._connection.transport).rpartition(".")[2] == "local":
+        return None
+    host = variables.get("ansible_host") or variables.raw["inventory_hostname"]
+    return {"host": str(host), "port": int(variables.get("ansible_port") or action._play_context.port or _SSH_PORT)}

@@ -1,0 +1,76 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Where the export of a cluster has its pods, and which options of Calico's modules contradict that."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import ansible.constants as C
+
+from ....module_utils.cluster.lenient import mappings_among, value_at
+from ....module_utils.expectations.expectation import as_address
+from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
+from ....module_utils.messages import first_names
+from ...common.cluster.file import load_items, no_garbage_collection
+from ...common.cluster.known_pods import PodAddresses, noted_pod_addresses
+from ...common.cluster.reduce import ReducedFile
+from ...common.files import once_per_run
+
+
+class ExportedPods(NamedTuple):
+    """What the Pods, the endpoints and the Nodes say together."""
+
+    #: ``ClusterLayout.pods_on`` for each Node.
+    by_node: Mapping[str, Sequence[str]] = {}
+    node_by_address: Mapping[str, str] = {}
+    #: The addresses by NAMESPACE/NAME.
+    by_name: Mapping[str, Sequence[str]] = {}
+    are_all: bool = False
+    pools: Sequence[str] = ()
+
+    @classmethod
+    def of(cls, layout: ClusterLayout, pods: PodAddresses, endpoint_names: Mapping[str, str]) -> ExportedPods:
+        """``endpoint_names``: the names of the pods that are endpoints, by address."""
+        by_name: dict[str, list[str]] = defaultdict(list)
+        for namespace, address, _node in dict.fromkeys(layout.endpoint_addresses()):
+            if address in endpoint_names:
+                by_name[f"{namespace}/{endpoint_names[address]}"].append(address)
+        by_name.update({name: list(filter(None, map(as_address, texts))) for name, texts in pods.by_name.items()})
+        return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod, dict(by_name),
+                   pods.are_all, layout.pools)
+
+    @classmethod
+    def in_file(cls, file: ReducedFile) -> ExportedPods:
+        """Return the pods of a cluster that this run has read. Raises ``ClusterFileError``."""
+        def read(_name: str) -> ExportedPods:
+            pods = noted_pod_addresses(file.sha256)
+            with no_garbage_collection():
+                return cls.of(ClusterLayout(load_items(file.path), pods.nodes), pods, file.pod_names)
+
+        return once_per_run(C.DEFAULT_LOCAL_TMP, "pods", [file.path], read)
+
+    def outside_of_pools(self, node: str, pools: Sequence[str], families: Iterable[str]) -> Iterator[str]:
+        """Yield a sentence if some pods of a node are in none of these pools."""
+        pods = [pod for family in families for pod in of_family(self.by_node.get(node, ()), family)
+                if not is_within(pod, pools)]
+        if pods and pools:
+            yield (f"the pods at {first_names(pods)} are in no pool, so nothing masquerades their connections to the "
+                   "outside. Add a pool for them")
+
+    def on_other_nodes(self, node: str, mappings: object) -> Iterator[str]:
+        """Yield a sentence for each floating IP of a node that leads to a pod of another one."""
+        for mapping in mappings_among(mappings):
+            internal = as_address(str(mapping.get("internal")).partition("/")[0])
+            if (other := self.node_by_address.get(internal, node)) != node:
+                yield (f"the floating IP {mapping.get('external')} leads to {internal}, which is a pod of {other}. "
+                       f"Clients outside get replies only if their packets arrive at {other}, so set it there")
+
+
+def pool_networks_in(option: Any) -> list[str]:
+    """Return the networks in the option ``pools``, which can have entries, IPPools and Lists."""
+    entries = [item for entry in mappings_among(option) for item in mappings_among(entry.get("items") or [entry])]
+    return valid_networks([entry.get("cidr") or value_at(entry, "spec", "cidr") for entry in entries])

@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares one host with the export of its cluster: warns about contradictions, and prepares its expectations."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cached_property
+from typing import Any
+
+from ansible.errors import AnsibleError
+from ansible.module_utils.common.validation import check_type_list
+from ansible.module_utils.parsing.convert_bool import boolean
+
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.expectations.expectation import Expectation
+from ....module_utils.expectations.results import ExpectationRequest
+from ....module_utils.messages import printable
+from ....module_utils.netfilter.model import FAMILIES
+from ...common.cluster.host_nodes import node_candidates
+from ...common.cluster.reduce import ReducedFile
+from ...common.node.rule_request import reduced_cluster
+from ...common.variables.expect_variables import requested_entry
+from ...common.variables.settings import Variables
+from .exported_pods import ExportedPods, pool_networks_in
+
+#: The sysctls that decide about a connection, by the variable that switches them on.
+_SYSCTLS = {"prerequisites_ip_forward": ["net.ipv4.conf.all.forwarding"],
+            "prerequisites_ipv6_forwarding": ["net.ipv6.conf.all.forwarding"],
+            "prerequisites_bridge_nf_call": [f"net.bridge.bridge-nf-call-{tool}" for tool in ("iptables", "ip6tables")]}
+_Options = Mapping[str, Any]
+
+
+class HostExport:
+    """The export that the modules of one host read."""
+
+    def __init__(self, action: Any, variables: Variables, options: Iterator[_Options]) -> None:
+        """``action``: the plugin of the task. ``options``: those of the modules. They are read only if needed."""
+        self._action, self._variables, self._options = action, variables, options
+
+    @cached_property
+    def _file(self) -> ReducedFile | None:
+        # The module that has the file reports its errors.
+        with suppress(AnsibleError, ClusterFileError):
+            for options in self._options:
+                is_sent = options.get("cluster") and not boolean(options.get("remote_src"), strict=False)
+                if is_sent and options.get("state") != "absent":
+                    return reduced_cluster(self._action, self._variables.raw, options["cluster"])
+        return None
+
+    @cached_property
+    def _pods(self) -> ExportedPods:
+        return ExportedPods.in_file(self._file) if self._file else ExportedPods()
+
+    def _node_names(self, options: _Options) -> list[str]:
+        """Return what the host may be called. ``node_name`` comes late, because it can be the mistake."""
+        names = [self._variables.raw["inventory_hostname"], options.get("node_name")]
+        if self._file:
+            names += node_candidates(self._file.path, options.get("node_name"), self._variables)
+        return [str(name) for name in names if name]
+
+    def warnings(self, module: str, options: _Options) -> list[str]:
+        """Return how the export contradicts the options that a module has accepted."""
+        has_all_pools = module == "calico_masq" and boolean(options.get("exclusive", True), strict=False)
+        if options.get("state", "present") != "present" or not (has_all_pools or options.get("mappings")):
+            return []
+        node = next(filter(self._pods.by_node.__contains__, self._node_names(options)), None)
+        if node is None:
+            return []
+        if not has_all_pools:
+            return list(map(printable, self._pods.on_other_nodes(node, options["mappings"])))
+        pools = self._pods.pools if options.get("pools") is None else pool_networks_in(options["pools"])
+        return list(self._pods.outside_of_pools(node, pools, check_type_list(options.get("families") or [*FAMILIES])))
+
+    def request(self, own: Sequence[Expectation], others: Sequence[Expectation], sent: Mapping[str, _Options],
+                prepares: bool, has_all_modules: bool) -> dict[str, Any]:
+        """Return what the node needs for its own entries, and for those of other hosts.
+
+        ``sent``: the arguments of each module. ``prepares``: the run sets sysctls.
+        """
+        module = next((name for name, options in sent.items() if options.get("cluster") or "services" in options),
+                      next(iter(sent)))
+        names = self._node_names(sent[module])
+        groups = self._variables.raw.get("groups", {})
+        sysctls = [name for variable, of_variable in _SYSCTLS.items() for name in of_variable
+                   if prepares and self._variables.is_on(variable, True)]
+        pods, named_pods = self._needed_pods([*own, *others], names)
+        request = ExpectationRequest(
+            [requested_entry(entry, names, groups) for entry in own], names, pods, named_pods,
+            has_all_pods=self._pods.are_all, sysctls=sysctls, has_all_modules=has_all_modules,
+            is_retired=all(options.get("state") == "absent" for options in sent.values()), of_other_hosts=others)
+        return request.as_argument(module, sent[module])
+
+    def _needed_pods(self, expectations: Sequence[Expectation],
+                     nodes: Sequence[str]) -> tuple[dict[str, str], dict[str, Sequence[str]]]:
+        """Return the fields ``pods`` and ``named_pods`` of a request."""
+        pods = self._pods
+        words = {word for entry in expectations
+                 for word in (entry.source, entry.reaches, entry.target.name, entry.target.address)}
+        named = {name: pods.by_name[name] for name in words if name in pods.by_name}
+        # One pod of each other node shows whether the cluster uses podCIDRs.
+        addresses = words.union(*named.values(), *(own if node in nodes else own[:1]
+                                                   for node, own in pods.by_node.items()))
+        return {address: pods.node_by_address[address] for address in addresses & pods.node_by_address.keys()}, named

@@ -1,0 +1,233 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs the steps of one host in few executions: each execution also covers the steps whose turn has not come yet.
+
+The options of those steps are a guess. A result is used only if its step then has exactly these options, so a wrong
+guess costs an execution and nothing else. ``module_utils/commands/steps.py`` is the part on the node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.utils.display import Display
+
+from ....module_utils.agent.installed_agent import AGENT_OUTDATED
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.messages import printable
+from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ...common.node.role_arguments import persist_arguments, prepare_arguments
+from ...common.node.rule_request import RuleRequest, RuleRequests
+from ...common.runtime.inner_action import load_action
+from ...common.runtime.python import NEWER_PYTHON, run_on_node
+from ...common.runtime.transfer import remote_state_dir
+from ...common.variables.role_defaults import HOST_DEFAULTS
+from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
+from .host_record import STORED, HostRecord, StepResult, digest_of
+
+#: The steps besides the modules that change rules. Those of ``prepare_node`` have the names of its stages.
+PERSISTENCE, GUARD_STATUS = "persistence", "guard_status"
+_MODULES = {BEFORE_RULES: "prepare_node", AFTER_RULES: "prepare_node", STORED: "node_agent",
+            PERSISTENCE: "persist_rules", GUARD_STATUS: "commit_guard"}
+
+
+def steps_of_node(variables: Variables, modules: Sequence[str], prepares: bool, persists: bool) -> list[str]:
+    """Return the steps of the role ``node`` in their order. Raises ``ValueError``.
+
+    ``prepares``, ``persists``: whether the caller has the tasks of the roles ``prerequisites`` and ``persistence``.
+    """
+    steps = list(modules)
+    if modules and needs_stored(variables):
+        steps.insert(0, STORED)
+    if prepares and needs_prerequisites(variables):
+        steps = [BEFORE_RULES, *steps, AFTER_RULES]
+    if persists and needs_persistence(variables):
+        steps.append(PERSISTENCE)
+    return steps
+
+
+def needs_stored(variables: Variables) -> bool:
+    """Return whether the modules of the role ``node`` must know which of them have a last-applied configuration."""
+    return not variables.is_on("node_persistence") or bool(variables.raw.get("fleet_removes"))
+
+
+def needs_prerequisites(variables: Variables) -> bool:
+    """Return whether the role ``node`` installs packages and sets sysctls."""
+    return variables.read("node_state") == "present" and variables.is_on("node_prerequisites")
+
+
+def needs_persistence(variables: Variables) -> bool:
+    """Return whether the role ``node`` installs or removes what restores the rules."""
+    return variables.read("node_state") == "present" or not variables.is_on("node_persistence")
+
+
+def with_cached_cluster(sent: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments that a module has got, for a second run on the node."""
+    arguments = dict(sent)
+    if sent.get("cluster_sha256") and sent.get("remote_src") is True:
+        # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
+        arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]
+    return arguments
+
+
+class HostSteps:
+    """The steps of ``record``, whose results it keeps. Methods raise ``AnsibleError``."""
+
+    def __init__(self, action: Any, variables: Variables, record: HostRecord,
+                 module_options: Callable[[str, Variables], Options],
+                 outlook_request: Callable[[Mapping[str, Mapping[str, Any]]], dict[str, Any] | None]) -> None:
+        """``action``: the plugin of the task. ``module_options``: returns those of a module that changes rules.
+
+        ``outlook_request``: returns the arguments of an outlook, given those of all modules.
+        """
+        self._action, self._variables, self._record = action, variables, record
+        self._module_options, self._outlook_request = module_options, outlook_request
+        self._outcomes: list[dict[str, Any]] = []
+
+    def look(self, is_check: bool) -> None:
+        """Get the results of all steps, and write nothing. A step without a result reports its error later."""
+        try:
+            self._execute(self._guesses(self._record.steps), is_check, writes_first=False)
+        except AnsibleActionFail:
+            return
+
+    def result(self, step: str, options: Options, is_check: bool) -> StepResult:
+        """Return the result of a step. In a real run, a module writes unless it is known to change nothing."""
+        known = self._record.results.get(step)
+        if known and known.answers(options.values, is_check):
+            return known
+        steps = self._record.steps
+        later = steps[steps.index(step) + 1:] if step in steps else []
+        self._record.results.pop(step, None)
+        failure = self._execute({step: options, **self._guesses(later, follows_proxy=step == KUBE_PROXY)}, is_check,
+                                writes_first=not is_check)
+        if failure:
+            return StepResult("", {}, failure, is_check)
+        known = self._record.results.get(step)
+        if known and not known.result.get(AGENT_OUTDATED):
+            return known
+        # The module itself reports invalid options, and upgrades the agent.
+        return self._alone(step, options, is_check)
+
+    def stored(self) -> dict[str, Any]:
+        """Return the value of ``STORED_BEFORE``. The modules report a node that cannot be read."""
+        return self.result(STORED, self._options(STORED, self._variables), is_check=True).result
+
+    def guard_status(self) -> dict[str, Any]:
+        """Return the result of ``commit_guard`` with ``state: gathered``."""
+        return self.result(GUARD_STATUS, self._options(GUARD_STATUS, self._variables), is_check=True).result
+
+    def _guesses(self, steps: Sequence[str], follows_proxy: bool = False) -> dict[str, Options]:
+        """Return the options of steps, up to one whose options cannot be evaluated yet."""
+        assumed: dict[str, Any] = {STORED_BEFORE: None} if STORED in steps else {}
+        if follows_proxy or KUBE_PROXY in steps:
+            # The node corrects the mode that follows from this.
+            assumed["kube_nat_result"] = {"changed": False}
+        variables = self._variables.of_values({**HOST_DEFAULTS, **self._variables.raw, **assumed})
+        guesses = {}
+        for step in steps:
+            try:
+                guesses[step] = self._options(step, variables)
+            except (AnsibleError, ValueError, TypeError):
+                # That step reports the error, unless an earlier result gives its variable a value.
+                break
+        return guesses
+
+    def _options(self, step: str, variables: Variables) -> Options:
+        if step in MODULE_ORDER:
+            return self._module_options(step, variables)
+        if step == PERSISTENCE:
+            return Options(persist_arguments({}, variables, of_node=True), {})
+        if step in (BEFORE_RULES, AFTER_RULES):
+            return Options(prepare_arguments({"stage": step}, variables, of_role=True), {})
+        arguments: dict[str, Any] = {"state": "forgotten", "modules": []} if step == STORED else {"state": "gathered"}
+        return Options({**arguments, "state_dir": variables.read("node_state_dir")}, {"state_dir": "node_state_dir"})
+
+    def _execute(self, options: dict[str, Options], is_check: bool, writes_first: bool) -> dict[str, Any]:
+        """Put the results of one execution into the record. Return its failure, if it has one."""
+        if not options:
+            return {}
+        action = self._load(KUBE_PROXY, is_check)
+        if writes_first:
+            self._record.forget_results()
+        try:
+            requests = self._requests(action, options)
+            steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
+                     for step, request in requests.items()]
+            arguments = {"steps": steps, "writes_first": writes_first,
+                         "outlook": self._for_outlook(requests) if is_check else None}
+            outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
+        finally:
+            action._remove_tmp_path(action._connection._shell.tmpdir)
+        if outcome.get("failed"):
+            return outcome
+        self._outcomes.append(outcome)
+        self._record.outlook = outcome["outlook"]
+        for warning in outcome["warnings_before_write"]:
+            Display().warning(printable(f"{self._record.host}: {warning}"))
+        for step, result in outcome["step_results"].items():
+            request = requests[step]
+            if NEWER_PYTHON in outcome:
+                result[NEWER_PYTHON] = outcome[NEWER_PYTHON]
+            if outcome["kube_proxy_mode"] and "kube_proxy_mode" in request.arguments:
+                for values in (request.options.values, request.arguments):
+                    values["kube_proxy_mode"] = outcome["kube_proxy_mode"]
+            is_module = step in MODULE_ORDER
+            self._record.results[step] = StepResult(digest_of(request.options.values), request.arguments,
+                                                    request.explained(result) if is_module else result,
+                                                    is_check or not is_module)
+        return {}
+
+    def _for_outlook(self, requests: Mapping[str, RuleRequest]) -> dict[str, Any] | None:
+        """Return the arguments of the outlook; None unless an execution has all modules that may change rules."""
+        sent = {}
+        for module in filter(MODULE_ORDER.__contains__, self._record.steps):
+            known = self._record.results.get(module)
+            if module in requests:
+                sent[module] = requests[module].arguments
+            elif known and not (known.result.get("plan_sha256") or known.result.get("failed")):
+                sent[module] = with_cached_cluster(known.sent)
+            else:
+                return None
+        return None if sent.keys().isdisjoint(requests) else self._outlook_request(sent)
+
+    def _requests(self, action: Any, options: dict[str, Options]) -> dict[str, RuleRequest]:
+        """Send the files of the steps, up to one whose files are invalid. Raises its error if it is the first."""
+        sender, requests = RuleRequests(action, self._variables.raw), {}
+        for step, of_step in options.items():
+            try:
+                requests[step] = sender.request(of_step)
+            except AnsibleActionFail:
+                if not requests:
+                    raise
+                break
+        return requests
+
+    def _alone(self, step: str, options: Options, is_check: bool) -> StepResult:
+        if not is_check:
+            self._record.forget_results()
+        action = self._load(_MODULES.get(step, step), is_check)
+        result = action.run_module(options, self._variables.raw)
+        self._record.results[step] = StepResult(digest_of(options.values), action.sent_arguments, result, is_check)
+        return self._record.results[step]
+
+    def _load(self, module: str, is_check: bool) -> Any:
+        action = load_action(self._action, KUBE_PROXY, module, {}, self._variables.templar)
+        action._task.check_mode = is_check
+        return action
+
+    def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a result with the warnings and facts that Ansible has added to the executions since the last call."""
+        merged = dict(result)
+        while self._outcomes:
+            outcome = self._outcomes.pop()
+            for key in ("warnings", "deprecations"):
+                if outcome.get(key):
+                    merged[key] = [*outcome[key], *(merged.get(key) or ())]
+            if outcome.get("ansible_facts"):
+                merged["ansible_facts"] = {**outcome["ansible_facts"], **merged.get("ansible_facts", {})}
+        return merged

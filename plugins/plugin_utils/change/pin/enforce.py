@@ -1,0 +1,179 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares the cluster and the results of modules with a plan."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.lenient import mapping_in
+from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.messages import first_names
+from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
+from ....module_utils.stored.format import StateError
+from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
+from ...common.cluster.file import load_items
+from ...common.report.values import first_of
+from ...common.variables.settings import KUBE_PROXY
+from ...common.written import written_so_far
+from ..judge.losses import ShownLosses, node_traffic
+from ..look.modules import NodeModules
+from ..records.store import ReviewStore
+from .module_changes import unreviewed
+from .objects import fixed_part, unreviewed_objects
+from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
+from .plan_file import PLAN_AGAIN, is_planned_input, read_plan, snapshot_path
+from .window_settings import WindowSettings
+
+_Results = Mapping[str, Mapping[str, Any]]
+
+
+class EnforcedPlan:
+    """A plan.json. Methods return what is not as planned; an empty text if everything is."""
+
+    def __init__(self, name: str, current_endpoints: bool) -> None:
+        """``name``: the path as the user wrote it. Raises ``StateError``."""
+        path = os.path.realpath(os.path.expanduser(name))
+        if path in ReviewStore.read().replaced_plans:
+            raise StateError(f"nodenet_plan: this run has replaced {name} with a new review, because an earlier play "
+                             "was not pinned. Read that review, and pass it with -e nodenet_plan")
+        self._name, self._plan = name, read_plan(path)
+        self._plan["snapshot"]["path"] = snapshot_path(self._plan, path)
+        self._review = self._plan.get("review") if current_endpoints else None
+        if current_endpoints and not self._review:
+            raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {name} was not. "
+                             "Make a new plan with this variable, or apply without it")
+
+    @property
+    def has_snapshot(self) -> bool:
+        """Whether all hosts of the plan had the same cluster."""
+        return bool(self._plan["snapshot"].get("sha256"))
+
+    def input_problem(self, snapshot: Mapping[str, Any]) -> str:
+        """Compare the result of ``cluster_snapshot`` with the input of the plan."""
+        path = snapshot.get("path", "")
+        if self._review:
+            current = fixed_part(load_items(path) if path else [], self._review["modules"])
+            found = first_of(unreviewed_objects(self._review, current), "; ")
+            return found and f"More than endpoints has changed since the plan: {found}. {PLAN_AGAIN.capitalize()}"
+        if is_planned_input(self._plan, path):
+            return ""
+        objects = self._changed_objects(path)
+        return (f"The input has changed since the plan{objects and ': '}{objects}. {self._name} was created at "
+                f"{self._plan.get('created')} from {self._plan['snapshot'].get('sha256') or 'no snapshot'}, but the "
+                f"input is now {snapshot.get('sha256') or 'no snapshot'}. {written_so_far()}. "
+                f"{PLAN_AGAIN.capitalize()}. If endpoints keep changing, plan and apply with "
+                "nodenet_current_endpoints, or apply the planned input with nodenet_planned_input")
+
+    def _changed_objects(self, path: str) -> str:
+        """Return what differs besides endpoints and Nodes; empty if the snapshot of the plan is gone."""
+        paths = [str(self._plan["snapshot"].get("path")), path]
+        # An older release has kept fewer fields.
+        if self._plan["snapshot"].get("format") == CLUSTER_SNAPSHOT.version and all(map(os.path.isfile, paths)):
+            with suppress(ClusterFileError, StateError, OSError):
+                return first_of(unreviewed_objects(*(fixed_part(load_items(file), MODULE_ORDER) for file in paths)),
+                                "; ")
+        return ""
+
+    def weaker_settings(self, host: str, settings: WindowSettings, hosts: int) -> Iterator[str]:
+        """Compare the settings of one host of a run with those that the plan has shown."""
+        return weaker_settings(self._pinned("variables", host) or {}, settings, hosts)
+
+    def node_problem(self, host: str, results: _Results, modules: NodeModules) -> str:
+        """Compare the results of the modules on a host, by module, with the plan."""
+        if not self._plan["hosts"].get(host):
+            return f"this node is not in {self._name}, or could not be planned"
+        problems = {name: list(self._differences(host, name, results[name], modules)) for name in results}
+        entries: list[str] = []
+        differing = [name for name in results if problems[name] and has_entries(name)]
+        if any(results[name].get("plan_sha256") for name in differing):
+            outlook, planned = modules.outlook(results) or {}, self._pinned("entries", host)
+            entries = [text for name in differing if planned is not None and results[name].get("plan_sha256")
+                       for text in changed_entries(name, planned.get(name), outlook)]
+        return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *self._older_objects(host, results),
+                         *entries, *(text for texts in problems.values() for text in texts)], "; ")
+
+    def _older_objects(self, host: str, results: _Results) -> Iterator[str]:
+        shown = self._pinned("older", host) or {}
+        titles = {title for module, result in results.items() for title, state in result.get(OLDER_OBJECTS, {}).items()
+                  if mapping_in(shown, module).get(title) != state}
+        if titles:
+            yield ("the plan did not show that these objects are older than those of the node's last run: "
+                   f"{first_names(sorted(titles))}. Export the cluster again")
+
+    def _pinned(self, part: str, host: str) -> dict[str, Any] | None:
+        return pinned_part(self._plan["pins"], part, host)
+
+    def _switched_modules(self, host: str, results: _Results, is_role: bool) -> Iterator[str]:
+        hashes, parts = self._plan["hosts"][host], self._pinned("parts", host) or {}
+        if is_role and (own := [parts[name] for name in results if name in parts]):
+            # Another role of the playbook writes the other modules.
+            hashes = {name: planned for name, planned in hashes.items() if parts.get(name) in own}
+        # An older release may lack a module, and its plan has pinned only changes.
+        is_pinned = bool(self._review) or self._pinned("options", host) is not None
+        for name in {**hashes, **results}:
+            has_changes = hashes.get(name) or results.get(name, {}).get("plan_sha256")
+            if (name in hashes) != (name in results) and (is_pinned or has_changes):
+                yield f"{name} was switched {'on' if name in results else 'off'} after the plan"
+
+    def _differences(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules) -> Iterator[str]:
+        planned = self._plan["hosts"][host].get(module)
+        if planned is None:
+            return
+        result = self._after_earlier_role(host, module, result)
+        current = result.get("plan_sha256", "")
+        followed = (self._pinned("followed", host) or {}).get(module)
+        if followed is not None:
+            yield from self._differences_of_followed(host, module, result, modules, followed)
+        elif self._review:
+            stored = self._review["hosts"].get(host, {}).get(module)
+            texts = unreviewed(stored, self._review["changes"], planned, result) if stored else ["it was not reviewed"]
+            yield from (f"{module}: {text}" for text in texts)
+        elif current != planned:
+            # A node with nothing to change has the planned state, unless other options have dropped the change.
+            options = (self._pinned("options", host) or {}).get(module)
+            causes = [] if options is None else list(changed_options(module, options, modules.options(module)))
+            yield from causes
+            if current and not causes:
+                yield f"{module}: expect_plan: the node or the input has changed since the plan"
+
+    def _after_earlier_role(self, host: str, module: str, result: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the result of a later role with the planned hash, if only the rules of others differ."""
+        if OWN_SHA256 in result and result[OWN_SHA256] == (self._pinned("own_changes", host) or {}).get(module):
+            return {**result, "plan_sha256": self._plan["hosts"][host][module]}
+        return result
+
+    def _differences_of_followed(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules,
+                                 planned_edits: Sequence[str]) -> Iterator[str]:
+        if not result.get("followed"):
+            yield f"{module}: it was planned with the objects of nodenet-follow, which this run would replace"
+            return
+        options = (self._pinned("options", host) or {})[module]
+        causes = list(changed_options(module, options, modules.options(module)))
+        yield from causes or (f"{module}: the plan did not show the option {edit}" for edit in option_edits(result)
+                              if edit not in planned_edits)
+
+    def is_followed(self, host: str) -> bool:
+        """Return whether a host takes its Services from the follower, so that the controller's do not matter."""
+        return KUBE_PROXY in (self._pinned("followed", host) or {})
+
+    def shown_losses(self, host: str) -> ShownLosses:
+        """Return the losses that the plan has shown for a host."""
+        verdict = self._plan.get("verdict")
+        subjects = verdict and [harm["subject"] for harm in verdict["harms"] if host in harm["hosts"]]
+        return ShownLosses(frozenset(self._plan["losses"].get(host, ())), bool(self._plan.get("losses_in_old_words")),
+                           is_shortened=not verdict, subjects=subjects)
+
+    def loss_problem(self, host: str, results: _Results, outlook: Mapping[str, Any] | None) -> str:
+        """Compare the losses that the modules would cause together with those that the plan has shown."""
+        hashes = self._plan["hosts"][host]
+        is_as_planned = all(result.get("plan_sha256") == hashes.get(name) for name, result in results.items())
+        movable = (outlook or {}).get("before", {}).get(FLOATING_IPS, ())
+        texts = first_of(self.shown_losses(host).unshown(node_traffic(results, outlook), is_as_planned, movable), "; ")
+        return texts and f"nodenet_strict: {self._name} did not show these lost connections: {texts}"

@@ -1,0 +1,141 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps the records of one ``ansible-playbook`` for its later tasks, each of which runs in a process of its own."""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from urllib.parse import quote
+
+from ...common.files import write_private
+from ...common.report.earlier_files import remove_report
+from ...common.report.results import results_folder
+from ..judge.losses import ShownLosses
+from .uses import RecordedUse, ReviewedUse, UseRecord
+
+_FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
+
+
+@dataclass
+class ReviewStore:
+    """The index of the records. Methods that change something need :meth:`locked`."""
+
+    uses: list[ReviewedUse] = field(default_factory=list)
+    #: Whether the summary of a check waits for later uses.
+    is_summary_due: bool = False
+    #: The union of ``UseReview.counted`` for all summaries.
+    counted: dict[str, dict[str, int]] = field(default_factory=dict)
+    #: The names under which the review is saved, by directory.
+    names: dict[str, list[str]] = field(default_factory=dict)
+    #: The directories with a plan to which the command is pinned, and the plans that it has removed.
+    kept_folders: list[str] = field(default_factory=list)
+    replaced_plans: list[str] = field(default_factory=list)
+
+    @classmethod
+    def read(cls) -> ReviewStore:
+        """Return the index as it is now."""
+        path = results_folder(_FOLDER) / _INDEX
+        fields = json.loads(path.read_bytes()) if path.exists() else {"uses": []}
+        return cls(**{**fields, "uses": [ReviewedUse(**use) for use in fields["uses"]]})
+
+    @classmethod
+    @contextmanager
+    def locked(cls) -> Iterator[ReviewStore]:
+        """Let one task at a time change the index."""
+        lock = os.open(_folder(), os.O_RDONLY)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            store = cls.read()
+            yield store
+            write_private(str(_folder() / _INDEX), json.dumps(asdict(store)).encode())
+        finally:
+            os.close(lock)
+
+    def use(self, name: str) -> ReviewedUse | None:
+        """Return a use; None if it has no record yet."""
+        return next((use for use in self.uses if use.name == name), None)
+
+    @property
+    def parts(self) -> list[ReviewedUse]:
+        """The uses that make up the review of the command."""
+        return [use for use in self.uses if use.is_part]
+
+    def passed(self, role: str) -> dict[str, ReviewedUse]:
+        """Return the last use of a role that has reviewed a host with all others, or has given it a floating IP."""
+        return {host: use for use in self.uses if use.role == role for host in use.passed}
+
+    def claim_files(self, folder: str, role: str, has_several_uses: bool, pinned_plans: Collection[str]) -> None:
+        """Remove the files of the last review, so that a review that fails does not seem to have written them."""
+        known = self.names.setdefault(folder, [])
+        own = file_name(role)
+        plans = {name: os.path.join(folder, f"{name}.json")
+                 for name in (own, _WHOLE if known or has_several_uses else own) if name not in known}
+        known[:] = sorted([*known, *plans])
+        existing = list(filter(os.path.exists, plans.values()))
+        if any(plan in pinned_plans for plan in existing):
+            self.kept_folders.append(folder)
+        if folder not in self.kept_folders:
+            self.replaced_plans += existing
+            remove_files(folder, plans)
+
+    def saves(self, plan: Path) -> bool:
+        """Return whether the command saves its review under this absolute path."""
+        return plan.name in [f"{name}.json" for name in self.names_in(str(plan.parent))]
+
+    def names_in(self, folder: str) -> list[str]:
+        """Return the names of the review in a directory, the main one first; none if a pinned plan is there."""
+        return [] if folder in self.kept_folders else self.names.get(folder, [])
+
+
+def add_record(use: ReviewedUse, host: str, record: UseRecord) -> None:
+    """Store a record for the next verdict about a use."""
+    shown = record.shown and record.shown._replace(keys=sorted(record.shown.keys))._asdict()
+    write_private(str(_path(use, host)), json.dumps({**record._asdict(), "shown": shown}, default=str).encode())
+    if host not in use.waiting:
+        use.waiting.append(host)
+
+
+def read_records(use: ReviewedUse, hosts: Iterable[str]) -> RecordedUse:
+    """Return a use with the records that it has of some hosts."""
+    records = {}
+    for host in hosts:
+        if _path(use, host).exists():
+            fields = json.loads(_path(use, host).read_bytes())
+            if shown := fields["shown"]:
+                fields["shown"] = ShownLosses(**{**shown, "keys": frozenset(shown["keys"])})
+            records[host] = UseRecord(**fields)
+    return RecordedUse(use, records)
+
+
+def marker_of(use_name: str) -> Path:
+    """Return the file that exists if a change of some host needs the entries and routes of all hosts."""
+    return _folder() / f"{use_name}.compares"
+
+
+def file_name(role: str) -> str:
+    """Return the name of the files of a role's review."""
+    return _WHOLE if role == "node" else f"{_WHOLE}-{role}"
+
+
+def remove_files(folder: str, names: Iterable[str]) -> None:
+    """Remove reviews from a directory. Raises ``OSError`` and ``NewerFormatError``."""
+    for name in names:
+        remove_report(Path(folder), name, keep=())
+        Path(folder, f"{name}.xml").unlink(missing_ok=True)
+
+
+def _path(use: ReviewedUse, host: str) -> Path:
+    return _folder() / f"{use.name}-{quote(host, safe='')}.json"
+
+
+def _folder() -> Path:
+    folder = results_folder(_FOLDER)
+    folder.mkdir(mode=0o700, exist_ok=True)
+    return folder

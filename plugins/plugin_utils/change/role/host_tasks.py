@@ -1,0 +1,277 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The tasks with which a role looks at a node before its steps, and has the changes of all hosts judged together.
+
+With ``--check``, one summary follows the last role. A real run has one before the first write of each, if it is pinned
+to a plan, or if a host with a gate changes. It covers the hosts of the batch, and those of an earlier play that has
+reviewed all hosts with ``tasks_from: review``.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.utils.display import Display
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.commands.module_exit import LOST_VALUE
+from ....module_utils.reconcile.result import CAUSES
+from ...common.report.results import error_of, recordable
+from ...common.runtime.task_result import shown_as_skipped
+from ...common.selection.host_pattern import count_beyond_limit
+from ...common.step import INPUT_ERRORS
+from ...common.variables.evaluated_once import forget_values
+from ...common.variables.near_misses import refuse_near_misses
+from ...common.variables.settings import Variables
+from ...common.variables.variable_values import (
+    check_gate_values,
+    warn_about_unused_entries,
+    warn_about_window_variables,
+)
+from ...common.written import written_modules
+from ..look.clearance import forget_handled_refusal, stop_if_refused, take_refusal
+from ..look.host_record import HostRecord, ReviewStage
+from ..pin.pins import pins_of
+from ..records.store import ReviewStore, add_record, marker_of, read_records
+from ..records.uses import RecordedUse, ReviewedUse, UseRecord, joined_record, review_uses
+from ..write.decision import NodePlan, check_node
+from .plan import cluster_note, pin_problem, remove_last_review
+from .playbook_uses import later_hosts, role_uses
+from .steps import RoleSteps
+from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
+
+#: The strategies that finish a task on all hosts of a batch before they start the next.
+_IN_STEP = ("linear", "debug", "mitogen_linear")
+_LEFT = "an earlier task has failed, see above"
+
+
+def warn_about_partial_review(role: str, host: str, reason: str) -> None:
+    """Warn that a real run judges losses without all hosts, unless an earlier play has judged them."""
+    if host not in ReviewStore.read().passed(role):
+        Display().warning(
+            f"With {reason}, this run cannot judge the losses of all hosts before its first write. It can stop after "
+            "some hosts have changed, and refuse a floating IP that only moves. Check all hosts in a first play, "
+            f"which imports the role metal.nodenet.{role} with tasks_from: review")
+
+
+class HostReview:
+    """The part of one host in the review of a role."""
+
+    def __init__(self, action: Any, variables: Variables) -> None:
+        """``action``: the plugin of the task."""
+        self._action, self._variables = action, variables
+        self._is_check, self._play = bool(action._task.check_mode), action._task.get_play()
+        self._host = str(variables.raw["inventory_hostname"])
+        self._record = HostRecord.read(self._host)
+
+    def look(self) -> dict[str, Any]:
+        """Get the results of all steps in one execution. The result tells the tasks when to judge the changes."""
+        record = self._record = HostRecord(self._host, reviews=self._record.reviews)
+        record.save()
+        forget_values(self._host)
+        forget_handled_refusal(self._host)
+        # With nodenet_results_only, the play makes its own report from the results of the modules.
+        if self._variables.is_on("nodenet_results_only"):
+            return shown_as_skipped()
+        role = RoleSteps(self._action, self._variables, record)
+        if role.is_removal and not role.gate.refused:
+            return shown_as_skipped()
+        record.begin_review(f"{self._play._uuid}-{role.name}")
+        try:
+            record.steps = role.expected_steps()
+        except (AnsibleError, ValueError):
+            record.are_steps_known = False
+        try:
+            return self._look(role)
+        except (AnsibleError, *INPUT_ERRORS) as error:
+            record.error = str(getattr(error, "message", error))
+            raise
+        finally:
+            record.save()
+
+    def _look(self, role: RoleSteps) -> dict[str, Any]:
+        record = self._record
+        has_modules = bool(role.names()) or not record.are_steps_known
+        if has_modules or record.steps:
+            self._prepare(role, has_modules)
+        role.look_at_steps(role.demands(is_look=True), self._is_check)
+        changing = [name for name in role.names()
+                    if name not in record.results or record.results[name].result.get("changed")]
+        if has_modules and not role.is_removal:
+            warn_about_window_variables(role.variables, bool(changing), role.is_plan_given)
+        if self._is_check:
+            return role.with_ansible_fields({"is_check": True})
+        changes_under_gate = role.needs_verdict and bool(changing)
+        return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
+
+    def _prepare(self, role: RoleSteps, has_modules: bool) -> None:
+        finish_earlier_uses(str(self._play._uuid), waits=self._is_check)
+        stop_if_refused(self._host, self._action._task)
+        if has_modules:
+            if role.report_folder:
+                remove_last_review(role)
+            check_gate_values(role.variables, role.is_plan_given)
+
+    def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:
+        """Return the result of a real run's look. ``judges``: whether the host needs a verdict before it writes."""
+        record = self._record
+        for step, known in record.results.items():
+            if known.result.get(LOST_VALUE):
+                return {"failed": True, "msg": f"{step}: {error_of(known.result)}"}
+        marker = marker_of(record.review)
+        if judges:
+            marker.touch()
+            if reason := self._reason_for_parts():
+                warn_about_partial_review(role.name, self._host, reason)
+        return role.with_ansible_fields({"judges": judges, "marker": str(marker)})
+
+    def join_modules(self) -> dict[str, Any]:
+        """Add the changes of all modules, their joint effect, and the entries of the node to the review."""
+        record = self._record
+        if record.stage != ReviewStage.OPEN:
+            return shown_as_skipped()
+        role, found = RoleSteps(self._action, self._variables, record), None
+        try:
+            if not record.error and (plan := self._plan(role)):
+                found = self._use_record(role, plan)
+        except (AnsibleError, *INPUT_ERRORS) as error:
+            record.error = str(getattr(error, "message", error))
+            raise
+        finally:
+            record.stage = ReviewStage.JOINED
+            if self._is_check:
+                record.results, record.outlook = {}, None
+            with ReviewStore.locked() as store:
+                record.save()
+                if found or record.error:
+                    add_record(self._use(store, role), self._host, found or UseRecord(error=record.error))
+        return role.with_ansible_fields({} if role.names() else shown_as_skipped())
+
+    def _use(self, store: ReviewStore, role: RoleSteps) -> ReviewedUse:
+        """Return the running use, with what this host knows about it."""
+        use = store.use(self._record.review)
+        if use is None:
+            uses_so_far = sum(name.startswith(str(self._play._uuid)) for name in self._record.reviews)
+            use = ReviewedUse(self._record.review, role.name, self._hosts("ansible_play_hosts_all"),
+                              later_hosts(uses_so_far), self._is_check and not role.is_removal,
+                              count_beyond_limit(self._variables, self._action._task))
+            store.uses.append(use)
+        use.report_folder = role.report_folder or use.report_folder
+        use.is_pinned |= role.is_pinned
+        return use
+
+    def _plan(self, role: RoleSteps) -> NodePlan | None:
+        """Return the changes of the host; None if it has no module, or if it is not as its plan says."""
+        record = self._record
+        if not record.are_steps_known and not role.names():
+            record.steps = role.expected_steps()
+        if not role.names():
+            return None
+        # The entry point ``review`` lacks the tasks of the modules, which make these checks.
+        refuse_near_misses(role.variables)
+        if role.name == "node":
+            warn_about_unused_entries(role.variables)
+        record.error = pin_problem(role) if role.is_pinned else ""
+        if record.error:
+            return None
+        # The entries and routes of an unchanged host matter for the changes of others, which may not be known yet.
+        needs_outlook = marker_of(record.review).exists() or bool(self._reason_for_parts())
+        plan, failure = check_node(role, role.window, needs_outlook, is_summarised=True)
+        if failure and not failure.get("refused"):
+            raise AnsibleActionFail(error_of(failure))
+        if failure:
+            record.error = error_of(failure)
+            return None
+        return plan
+
+    def _use_record(self, role: RoleSteps, plan: NodePlan) -> UseRecord:
+        """Return the changes, with their effects together with those that earlier roles have found on the host."""
+        record = UseRecord(shown=role.window.shown_losses(self._host), sent=dict(role.sent))
+        earlier = self._earlier_record(role)
+        others = {name: {**result, CAUSES: {}} for name, result in earlier.results.items() if name not in plan.results}
+        if role.report_folder:
+            options = {name: role.options(name) for name in plan.results}
+            record = record._replace(pins=pins_of(role.window.settings, options, *plan, is_later_part=bool(others)),
+                                     cluster=cluster_note(role))
+        if others:
+            role.sent, self._record.outlook = {**earlier.sent, **role.sent}, None
+            results = {name: plan.results.get(name) or others[name] for name in MODULE_ORDER if name in role.sent}
+            plan = NodePlan(results, role.outlook(results, is_gate=True))
+        plan = plan._replace(results=role.with_causes(*plan))
+        return record._replace(results=plan.recorded(role.gate), outlook=recordable(plan.outlook or {}))
+
+    def _earlier_record(self, role: RoleSteps) -> UseRecord:
+        if not self._is_check or role.is_removal:
+            return UseRecord()
+        records = [record for use in ReviewStore.read().parts
+                   for record in read_records(use, [self._host]).records.values()]
+        return joined_record(records) if records and self._host not in written_modules() else UseRecord()
+
+    def summarise(self) -> dict[str, Any]:
+        """Judge the changes, unless the task of another host has done that. Return ``refusal``, and the statistics."""
+        statistics = {}
+        with ReviewStore.locked() as store:
+            use = store.use(self._record.review)
+            if use and self._host in use.waiting and (not self._is_check or self._is_complete(use)):
+                records = self._covered_records(use)
+                if self._is_check:
+                    end_use(store, use, waits=bool(use.later_hosts))
+                else:
+                    self._judge_writes(store, use, records)
+                statistics = statistics_of(store)
+        return {"refusal": take_refusal(self._host), **statistics}
+
+    def refuse(self) -> dict[str, Any]:
+        """Fail on a host whose summary has a refusal."""
+        stop_if_refused(self._host, self._action._task)
+        return {}
+
+    def _judge_writes(self, store: ReviewStore, use: ReviewedUse, records: list[HostRecord]) -> None:
+        """Judge the hosts with those that have been written or will be, as far as an earlier review has read them."""
+        own, use.waiting, passed = use.waiting, [], store.passed(use.role)
+        marker_of(use.name).unlink(missing_ok=True)
+        writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules()}
+        others = sorted(writing.intersection(passed).difference(own, RUN.failed_hosts() or ()))
+        known = {host: read_records(passed[host], [host]).records[host] for host in others}
+        [review] = review_uses([RecordedUse(use, {**known, **read_records(use, own).records})],
+                               is_whole=len(role_uses()) < 2)
+        is_shown_by_earlier_play = bool(others) and all(host in passed for host in own)
+        if review.is_refused or not is_shown_by_earlier_play:
+            show_review(store, review)
+        if review.is_refused:
+            return
+        for record in records:
+            if record.host not in review.fleet.failed:
+                record.approved = record.judged
+                record.save()
+        use.passed += {host for floating in review.fleet.verdict.floating_ips for host in floating.joined} & {*own}
+
+    def _covered_records(self, use: ReviewedUse) -> list[HostRecord]:
+        """Add the hosts that have failed to a use, and return the records of those that have begun it."""
+        remaining = self._hosts("ansible_play_hosts")
+        records = [record for record in map(HostRecord.read, use.hosts) if record.review == use.name]
+        add_failed_hosts(use, set(use.hosts).difference(remaining, (record.host for record in records)))
+        for record in records:
+            if record.stage == ReviewStage.OPEN and record.host not in remaining:
+                add_record(use, record.host, UseRecord(error=record.error or _LEFT))
+        return [record for record in records if record.host in use.waiting]
+
+    def _reason_for_parts(self) -> str:
+        """Return why other hosts may reach the role only after this one has left it; an empty text if none can."""
+        strategy = str(self._play.strategy).rpartition(".")[2]
+        if strategy not in _IN_STEP:
+            return f"the strategy {strategy}"
+        return "serial" if len(self._hosts("ansible_play_batch")) < len(self._hosts("ansible_play_hosts")) else ""
+
+    def _is_complete(self, use: ReviewedUse) -> bool:
+        """Return whether no more host can join a review. If that is unknown, ``finish_command`` ends it."""
+        remaining, reason = self._hosts("ansible_play_hosts"), self._reason_for_parts()
+        if not reason or {*remaining} <= {*use.waiting}:
+            return True
+        is_in_order = reason == "serial" and self._play.order in (None, "inventory")
+        return is_in_order and remaining[-1] in self._hosts("ansible_play_batch")
+
+    def _hosts(self, variable: str) -> list[str]:
+        return list(map(str, self._variables.get(variable)))

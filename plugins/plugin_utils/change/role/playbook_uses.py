@@ -1,0 +1,72 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the uses of the roles in the running playbook. Those behind a dynamic include of the user stay unknown."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import cache
+from typing import Any, NamedTuple
+
+from ansible.errors import AnsibleError
+from ansible.playbook.block import Block
+from ansible.template import Templar
+
+from ...common.runtime.running_playbook import running_playbook
+from ...common.runtime.templating import evaluate
+
+_ROLES = ("metal.nodenet.node", "metal.nodenet.kube_nat", "metal.nodenet.calico_nat")
+_WITH_REVIEW = (None, "main", "review", "main.yml", "review.yml")
+
+
+class RoleUse(NamedTuple):
+    """One use of a role that has a review. A condition may still skip it."""
+
+    play: Any
+    task: Any
+    #: The number of plays from the running one to this one.
+    distance: int
+
+    def hosts(self) -> list[str]:
+        """Return the hosts of the play within ``--limit``; none if they are not known yet."""
+        manager = self.play.get_variable_manager()
+        with suppress(AnsibleError):
+            pattern = evaluate(Templar(self.play.get_loader(), manager.get_vars(play=self.play)), self.play.hosts)
+            return [host.name for host in manager._inventory.get_hosts(pattern, ignore_restrictions=True)]
+        return []
+
+    def value(self, name: str) -> Any:
+        """Return what the playbook gives a variable there, without evaluation."""
+        return self.play.get_variable_manager().get_vars(play=self.play, task=self.task).get(name)
+
+
+@cache
+def role_uses() -> list[RoleUse]:
+    """Return the uses in all plays. Only the process of a task may call this."""
+    playbook = running_playbook()
+    if playbook is None:
+        return []
+    running = list(playbook.plays).index(playbook.play)
+    return [RoleUse(play, task, position - running) for position, play in enumerate(playbook.plays)
+            for task in _tasks(play.compile()) if _begins_review(task)]
+
+
+def later_hosts(uses_so_far: int) -> list[str]:
+    """Return the hosts of the uses that follow. ``uses_so_far``: those in the running play, with the current one."""
+    rest = [use for use in role_uses() if use.distance == 0][uses_so_far:]
+    rest += [use for use in role_uses() if use.distance > 0]
+    return list(dict.fromkeys(host for use in rest for host in use.hosts()))
+
+
+def _tasks(items: Iterable[Any]) -> Iterator[Any]:
+    for item in items:
+        yield from _tasks([*item.block, *item.always]) if isinstance(item, Block) else [item]
+
+
+def _begins_review(task: Any) -> bool:
+    if task.action == "metal.nodenet.change_step":
+        return bool(task.args.get("step") == "look")
+    return (task.action.endswith("include_role") and task.args.get("name") in _ROLES
+            and task.args.get("tasks_from") in _WITH_REVIEW)

@@ -1,0 +1,104 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps of the roles ``node``, ``kube_nat`` and ``calico_nat``, as any of their tasks can foresee them."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ...common.runtime.inner_action import module_defaults
+from ...common.variables.resolver import resolve
+from ...common.variables.role_defaults import ROLE_DEFAULTS
+from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, Variables, is_switched_on
+from ...common.variables.variable_origin import is_set_beside_inventory
+from ..look.host_record import HostRecord, ReviewStage
+from ..look.host_steps import steps_of_node
+from ..look.modules import Demands, NodeModules
+from ..pin.window_settings import role_settings
+from ..records.store import ReviewStore
+from ..write.window import Window
+
+_GROUP = "group/metal.nodenet.nodenet"
+
+
+class RoleSteps(NodeModules):
+    """The steps of the role to which a task belongs, on the host of that task."""
+
+    IS_ROLE = True
+
+    def __init__(self, action: Any, variables: Variables, record: HostRecord) -> None:
+        """``action``: the plugin of the task."""
+        self._task = action._task
+        self.name = "node" if variables.get("nodenet_node_options") else Path(variables.get("role_path")).name
+        self.is_removal = bool(variables.raw.get("fleet_removes"))
+        super().__init__(action, variables, record=record)
+
+    def _values_of(self, variables: Variables) -> dict[str, Any]:
+        # The tasks of a role register their results themselves.
+        return {**ROLE_DEFAULTS, **variables.raw, "nodenet_role_options": True,
+                "nodenet_node_options": self.name == "node"}
+
+    def _arguments_of(self, module: str) -> dict[str, Any]:
+        return module_defaults(self._task, self.variables.templar, _GROUP, f"metal.nodenet.{module}")
+
+    @cached_property
+    def is_pinned(self) -> bool:
+        """Whether the run must write only what a plan has shown. The inventory names a plan only for apply."""
+        if self.is_removal or not self.is_plan_given or not (plan := resolve(self.variables, "nodenet_plan")):
+            return False
+        # An earlier play of a check has begun to make this plan.
+        is_check = self._task.check_mode and self.variables.raw.get("ansible_check_mode")
+        return not (is_check and ReviewStore.read().saves(Path(plan).expanduser().resolve()))
+
+    @cached_property
+    def is_plan_given(self) -> bool:
+        """Whether anything but the inventory sets ``nodenet_plan``."""
+        return is_set_beside_inventory("nodenet_plan", self.variables, self._task)
+
+    @cached_property
+    def report_folder(self) -> str:
+        """Where a check saves its review; empty if it saves none. A pinned run must not replace its own plan."""
+        if not self._task.check_mode or self.is_removal or self.is_pinned:
+            return ""
+        folder = str(resolve(self.variables, "nodenet_dir"))
+        return folder and str(Path(folder).expanduser().resolve())
+
+    @cached_property
+    def window(self) -> Window:
+        """What the plan that the role saves or enforces demands of the host. Raises ``ValueError``."""
+        return Window(role_settings(self.variables, self.name, self.is_pinned, bool(self.report_folder)))
+
+    def demands(self, is_look: bool = False) -> Demands:
+        """Return what the running task requires of the modules. A check leaves refusals to its summary."""
+        is_reviewed = bool(self._task.check_mode) and self.record.stage == ReviewStage.OPEN
+        return Demands(is_judged_later=is_look or is_reviewed, is_pinned=self.is_pinned,
+                       review=is_reviewed and self.window.separates_endpoints)
+
+    def names(self) -> list[str]:
+        """Return the modules that the look has expected."""
+        return [step for step in self.record.steps if step in MODULE_ORDER]
+
+    def _is_whole(self) -> bool:
+        return self.name == "node" and self._has_tag("kube_nat") and self._has_tag("calico_nat")
+
+    def expected_steps(self) -> list[str]:
+        """Return the steps that variables and tags select. Raises ``AnsibleError`` and ``ValueError``."""
+        own = {"node": MODULE_ORDER, "kube_nat": (KUBE_PROXY,), "calico_nat": CALICO_MODULES}[self.name]
+        modules = [module for module in own if self._has_tag("kube_nat" if module == KUBE_PROXY else "calico_nat")
+                   and is_switched_on(module, self.variables)]
+        if self.name != "node":
+            return modules
+        is_whole = self.variables.is_on("node_rules_follow")
+        return steps_of_node(self.variables, modules, prepares=is_whole and self._has_tag("prerequisites"),
+                             persists=is_whole and self._has_tag("persistence"))
+
+    def _has_tag(self, tag: str) -> bool:
+        """Return whether Ansible would run a task with this tag in the place of this task."""
+        task, values = self._task.copy(), self.variables
+        task.tags = [*self._task._parent.tags, "nodenet", tag]
+        return bool(task.evaluate_tags(set(values.get("ansible_run_tags") or ["all"]),
+                                       set(values.get("ansible_skip_tags") or ()), all_vars=values.raw))

@@ -1,0 +1,362 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Names the runs of apply, and selects the one that the playbook rollback undoes.
+
+The nodes know only the runs that have armed a guard. The controller notes the other failures as *failed attempts*, so
+that a rollback which answers one of them does not undo the good run before it.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import secrets
+import time
+from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime, timezone
+from statistics import median_low
+from typing import Any, NamedTuple
+
+from ansible.errors import AnsibleError
+from ansible.utils.display import Display
+
+from ....module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BACK, format_time
+from ....module_utils.agent.commit_confirm.history import ARMED
+from ....module_utils.stored.format import StateError
+from ....module_utils.stored.formats import FAILED_ATTEMPTS, LAST_RUN
+from ...common.files import write_private
+from ...common.report.host_ranges import compact_hosts
+from ...common.variables.resolver import resolve
+from ...common.variables.settings import Variables
+
+#: The values of ``nodenet_rollback_run`` that are not the id of a run.
+NEWEST = "newest"
+LAST_PER_NODE = "last_per_node"
+
+_ID_TIME = "%Y%m%dT%H%M%SZ"
+_LAST_RUN_FILE = "last-run.json"
+_ATTEMPTS_FILE = "failed-attempts.json"
+_LISTED_RUNS = 5
+
+Run = Mapping[str, Any]
+
+
+class SelectionError(Exception):
+    """No node may be rolled back. ``run_id``: a run that the user can name to go on."""
+
+    def __init__(self, message: str, run_id: str = "") -> None:
+        super().__init__(message)
+        self.run_id = run_id
+
+
+class LaterChangesError(SelectionError):
+    """The rollback would undo more than its runs. ``hosts_by_run``: the runs that the user can name to go on."""
+
+    def __init__(self, message: str, hosts_by_run: Mapping[str, Sequence[str]]) -> None:
+        super().__init__(message)
+        self.hosts_by_run = hosts_by_run
+
+
+class Choice(NamedTuple):
+    """What the rollback does on one node."""
+
+    undo: bool
+    #: Empty if the node does not know the name of its last run.
+    run_id: str
+    details: str
+
+
+class FailedAttempt(NamedTuple):
+    """An apply that has not succeeded, or a run of the role that was refused."""
+
+    #: ``apply`` or ``role``.
+    started_by: str
+    #: Seconds since the epoch, by the controller's clock.
+    time: float
+
+    def describe(self, hosts: Sequence[str]) -> str:
+        """Return why a rollback has nothing to undo."""
+        place = f"on {compact_hosts(hosts)}, of {format_time(self.time)},"
+        if self.started_by == "role":
+            return f"The last run of the role {place} was refused or has failed."
+        return (f"The last apply {place} has failed or was interrupted before it armed a guard. What it has written "
+                "without a guard cannot be undone alone.")
+
+
+def controller_directory(variables: Variables) -> str:
+    """Return the absolute path of ``nodenet_dir``, or of its default. Raises ``AnsibleError``."""
+    return _absolute(resolve(variables, "nodenet_dir")) or _default_directory(variables)
+
+
+def _default_directory(variables: Variables) -> str:
+    return _absolute(f"{variables.get('inventory_dir') or '~'}/.nodenet")
+
+
+def _absolute(path: str) -> str:
+    return path and os.path.realpath(os.path.expanduser(path))
+
+
+def new_run_id() -> str:
+    """Return an id that begins with the time of the controller."""
+    return f"{datetime.now(timezone.utc):{_ID_TIME}}-{secrets.randbelow(10**6):06}"
+
+
+def save_last_run(folder: str, run_id: str, host: str) -> None:
+    """Note on the controller that a run changes a host, for a rollback that ``--limit`` keeps away from that host."""
+    path = os.path.join(folder, _LAST_RUN_FILE)
+    os.makedirs(folder, mode=0o700, exist_ok=True)
+    LAST_RUN.check_replaceable(path)
+    write_private(path, json.dumps(LAST_RUN.stamp({"run_id": run_id, "host": host})).encode())
+
+
+def last_run_on(folder: str, hosts: Collection[str]) -> str:
+    """Return the id of this controller's last run if it was noted for one of these hosts. Raises ``StateError``."""
+    path = os.path.join(folder, _LAST_RUN_FILE)
+    try:
+        with open(path, encoding="utf-8") as file:
+            last = LAST_RUN.read(json.load(file), path)
+        return str(last["run_id"]) if last["host"] in hosts else ""
+    except (FileNotFoundError, NotADirectoryError):
+        return ""
+    except (ValueError, KeyError) as error:
+        raise StateError(f"{path} is damaged: {error!r}. Remove it") from None
+
+
+def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    """Return the result of a role's task. If it fails or has a refusal in a real run, note a failed attempt."""
+    result: dict[str, Any] = {"failed": True}
+    try:
+        result = run_task()
+        return result
+    finally:
+        if (result.get("failed") or result.get("refusal")) and not variables.raw.get("ansible_check_mode"):
+            note_attempt(attempts_directory(variables, may_create_default=False),
+                         [str(variables.raw["inventory_hostname"])], FailedAttempt("role", time.time()))
+
+
+def end_failed_attempt(variables: Variables) -> None:
+    """Remove the note about an earlier run of a role, because this one has written all modules of a host."""
+    host, folder = str(variables.raw["inventory_hostname"]), attempts_directory(variables, may_create_default=False)
+    # A rollback reports a file that cannot be read.
+    with suppress(OSError, StateError):
+        if folder and (attempt := failed_attempts(folder).get(host)) and attempt.started_by == "role":
+            note_attempt(folder, [host], None)
+
+
+def attempts_directory(variables: Variables, may_create_default: bool) -> str:
+    """Return the directory in which a rollback looks for failed attempts; empty if there is none."""
+    # An invalid nodenet_dir may be the reason of the failure. A rollback that works is then started without it.
+    with suppress(AnsibleError, ValueError):
+        if given := _absolute(resolve(variables, "nodenet_dir")):
+            return given
+    with suppress(AnsibleError, ValueError):
+        default = _default_directory(variables)
+        if may_create_default or os.path.isdir(default):
+            return default
+    return ""
+
+
+def note_attempt(folder: str, hosts: Collection[str], attempt: FailedAttempt | None) -> None:
+    """Replace the failed attempt of these hosts, or remove it with None. Warns if that is not possible."""
+    if not folder or not hosts:
+        return
+    try:
+        os.makedirs(folder, mode=0o700, exist_ok=True)
+        lock = os.open(folder, os.O_RDONLY)
+        try:
+            # Each host of a role can be refused in its own process. NFS cannot lock a directory.
+            with suppress(OSError):
+                fcntl.flock(lock, fcntl.LOCK_EX)
+            _replace_attempts(folder, hosts, attempt)
+        finally:
+            os.close(lock)
+    except (OSError, StateError) as error:
+        Display().warning(f"nodenet_dir: the result of this run cannot be noted in {folder}: "
+                          f"{getattr(error, 'strerror', None) or error}. If it fails, a rollback must name its run in "
+                          "nodenet_rollback_run, or it may undo an earlier one")
+
+
+def _replace_attempts(folder: str, hosts: Collection[str], attempt: FailedAttempt | None) -> None:
+    path, attempts = os.path.join(folder, _ATTEMPTS_FILE), {}
+    FAILED_ATTEMPTS.check_replaceable(path)
+    # A damaged file is replaced.
+    with suppress(StateError):
+        attempts = failed_attempts(folder)
+    for host in hosts:
+        attempts.pop(host, None)
+        if attempt:
+            attempts[str(host)] = attempt
+    if attempts:
+        by_host = {host: noted._asdict() for host, noted in attempts.items()}
+        write_private(path, json.dumps(FAILED_ATTEMPTS.stamp({"hosts": by_host})).encode())
+    elif os.path.lexists(path):
+        os.unlink(path)
+
+
+def failed_attempts(folder: str) -> dict[str, FailedAttempt]:
+    """Return the last attempt of each host on which no apply has succeeded since. Raises ``StateError``."""
+    path = os.path.join(folder, _ATTEMPTS_FILE)
+    try:
+        with open(path, encoding="utf-8") as file:
+            by_host = FAILED_ATTEMPTS.read(json.load(file), path)["hosts"]
+        return {host: FailedAttempt(str(noted["started_by"]), float(noted["time"])) for host, noted in by_host.items()}
+    except (FileNotFoundError, NotADirectoryError):
+        return {}
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise StateError(f"{path} is damaged: {error!r}. Remove it, or name the run in nodenet_rollback_run") from None
+
+
+class FleetRuns:
+    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host.
+
+    ``reading_began``: the time of the controller before it read the first node. The default is now.
+    """
+
+    def __init__(self, gathered: Mapping[str, Mapping[str, Any]], reading_began: float | None = None) -> None:
+        self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
+        self._later_changes = {host: result["since_last_run"]["changes"] for host, result in gathered.items()}
+        now, times = time.time(), defaultdict(list)
+        for host, runs in self._runs.items():
+            for run in runs:
+                # A node whose clock is wrong still knows how long ago a run was.
+                times[run["run_id"]].append(now - (gathered[host]["clock"] - run["since"]))
+        times.pop("", None)
+        #: By run id: the time of the controller if the id has it, and that of the nodes.
+        self._times = {run_id: (_time_in(run_id) or median_low(seen), median_low(seen))
+                       for run_id, seen in times.items()}
+        #: By run id: the earliest and the latest time of this controller at which its first guard can have been armed.
+        self._first_guard = {run_id: (min(seen) - (now - (reading_began or now)), min(seen))
+                             for run_id, seen in times.items()}
+
+    def describe(self, run_id: str) -> str:
+        """Return the name and the time of a run."""
+        return f"run {run_id} of {format_time(self._times[run_id][0])}" if run_id else "a run of an earlier release"
+
+    def newest(self, unread: Collection[str] = (), elsewhere: str = "") -> str:
+        """Return the id of the newest run, also if it is rolled back. Raises ``SelectionError`` if that is unknown.
+
+        ``unread``: hosts that could not be read. ``elsewhere``: a run on a host that ``--limit`` leaves out.
+        """
+        # The order on a node is certain. Times decide only between runs that no node has seen both of.
+        followed = {run["run_id"] for runs in self._runs.values() for run in runs
+                    if run["run_id"] != runs[-1]["run_id"]}
+        newest = max(self._times.keys() - followed or self._times, key=self._times.__getitem__, default="")
+        known = f" The newest run on the other nodes is {self.describe(newest)}." if newest else ""
+        if unread:
+            raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
+                                 newest)
+        if not newest and any(self._runs.values()):
+            raise SelectionError("The nodes do not know the name of their last run.", LAST_PER_NODE)
+        if not newest:
+            raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node.")
+        if elsewhere not in self._times and _time_in(elsewhere) >= int(self._times[newest][0]):
+            raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
+        return newest
+
+    def is_before(self, run_id: str, attempt: FailedAttempt, own_run_id: str = "") -> bool:
+        """Return whether a run began before a failed attempt. ``own_run_id``: the last run of this controller."""
+        if run_id not in self._times:
+            return False
+        # An id has whole seconds. That of the attempt itself is not before it.
+        by_id = _time_in(run_id) < int(attempt.time)
+        if run_id == own_run_id:
+            return by_id
+        # The clock of another controller can be wrong, so its id decides only what the nodes leave open.
+        earliest, latest = self._first_guard[run_id]
+        return latest < attempt.time or (earliest < attempt.time and by_id)
+
+    def choose(self, selected: str) -> dict[str, Choice]:
+        """Return what to do on each node to undo a run, or ``LAST_PER_NODE``. Raises ``SelectionError``."""
+        if selected != LAST_PER_NODE and selected not in self._times:
+            recent = sorted(self._times, key=self._times.__getitem__, reverse=True)[:_LISTED_RUNS]
+            raise SelectionError(f"nodenet_rollback_run: no node that was read has the run {selected!r}. Use one of "
+                                 f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}.")
+        choices, blocked = {}, defaultdict(list)
+        for host, runs in self._runs.items():
+            current = self._current(host)
+            run = current if selected == LAST_PER_NODE else next(
+                (run for run in reversed(runs) if run["run_id"] == selected), None)
+            if run is None:
+                choices[host] = Choice(False, "", self._describe_kept(runs))
+            elif run["outcome"] == ROLLED_BACK:
+                choices[host] = Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
+            elif run is current:
+                choices[host] = Choice(True, run["run_id"], self._describe_undone(host, run))
+            elif current and run["has_snapshot"]:
+                blocked[f"the guard of run {current['run_id']} is armed; roll that run back first"].append(host)
+            else:
+                blocked["the state before it is gone, because a node stores only that of its last change"].append(host)
+        if blocked:
+            reasons = " ".join(f"On {compact_hosts(hosts)}, {reason}." for reason, hosts in blocked.items())
+            raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
+                                 "nodes, leave these out with --limit.")
+        return choices
+
+    def keep_all(self) -> dict[str, Choice]:
+        """Return the choices that change no node."""
+        return {host: Choice(False, "", self._describe_kept(runs)) for host, runs in self._runs.items()}
+
+    def check_later_changes(self, selected: str) -> None:
+        """Raise ``LaterChangesError`` if a run that the user has not named cannot be undone alone."""
+        undone = {host: choice.run_id for host, choice in self.choose(selected).items() if choice.undo}
+        # A run without a name cannot be named. ``newest`` has refused it, and has told its later changes.
+        if not any(run_id and self._later(host, self._current(host), in_rollback=True)
+                   for host, run_id in undone.items()):
+            return
+        hosts_by_run = defaultdict(list)
+        for host, run_id in undone.items():
+            hosts_by_run[run_id or LAST_PER_NODE].append(host)
+        subject = "the last run of each node" if selected == LAST_PER_NODE else self.describe(selected)
+        raise LaterChangesError(f"The nodes cannot undo only {subject}.", hosts_by_run)
+
+    def describe_later_changes(self, selected: str) -> list[str]:
+        """Return lines that name the later changes which the rollback of a run, or ``LAST_PER_NODE``, also undoes."""
+        hosts_by_module, last_times = defaultdict(list), defaultdict(list)
+        for host in self._runs:
+            run = self._current(host)
+            if run is not None and selected in (LAST_PER_NODE, run["run_id"]):
+                for change in self._later(host, run, in_rollback=True):
+                    hosts_by_module[change["module"]].append(host)
+                    last_times[change["module"]].append(change["at"])
+        if not hosts_by_module:
+            return []
+        return ["A role or a task without a guard has made later changes, which the rollback would undo, too:",
+                *(f"  {module} on {compact_hosts(hosts)}, last at {format_time(max(last_times[module]))}"
+                  for module, hosts in hosts_by_module.items())]
+
+    def _current(self, host: str) -> Run | None:
+        """Return the run whose snapshot a rollback of the host restores."""
+        return next((run for run in reversed(self._runs[host]) if run["has_snapshot"]), None)
+
+    def _later(self, host: str, run: Run | None, in_rollback: bool) -> list[Mapping[str, Any]]:
+        """Return the changes after a host's current run that its rollback undoes, or those that it keeps."""
+        # While a guard is armed, only its own run can write.
+        if run is None or run["outcome"] != CONFIRMATION:
+            return []
+        return [change for change in self._later_changes[host] if change["in_rollback"] == in_rollback]
+
+    def _describe_undone(self, host: str, run: Run) -> str:
+        text = self.describe(run["run_id"])
+        if undone := self._later(host, run, in_rollback=True):
+            text += f", and the later changes of {', '.join(change['module'] for change in undone)}"
+        if kept := self._later(host, run, in_rollback=False):
+            text += f", but not the later changes of {', '.join(change['module'] for change in kept)}"
+        return text
+
+    def _describe_kept(self, runs: list[Run]) -> str:
+        kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK), None)
+        if kept is None:
+            return "has no run to undo"
+        return f"{'is guarded by' if kept['outcome'] == ARMED else 'keeps'} {self.describe(kept['run_id'])}"
+
+
+def _time_in(run_id: str) -> float:
+    """Return the time in an id of ``new_run_id``; 0 for another id."""
+    try:
+        return datetime.strptime(run_id.partition("-")[0], _ID_TIME).replace(tzinfo=timezone.utc).timestamp()
+    except ValueError:
+        return 0

@@ -1,0 +1,125 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a change window demands of one host: the plan to enforce, the guard, the probes and what to refuse."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any
+
+from ....module_utils.messages import first_names
+from ...common.report.values import first_of
+from ...common.written import written_so_far
+from ..judge.losses import ShownLosses
+from ..look.modules import NodeModules
+from ..pin.enforce import EnforcedPlan
+from ..pin.plan_file import PLAN_AGAIN
+from ..pin.window_settings import WindowSettings
+
+_NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
+            "out with nodenet_hosts or --limit")
+# Ansible starts a process for each task, and the first task of apply has all hosts.
+_read_plan = cache(EnforcedPlan)
+
+
+class Window:
+    """The window of one host in the playbook apply, or in a role, which has neither guard nor probes."""
+
+    def __init__(self, settings: WindowSettings) -> None:
+        """Raise ``ValueError`` for invalid settings, and for those that contradict each other."""
+        self.settings, value = settings, settings.value
+        self.is_strict: bool = value("nodenet_strict")
+        self.has_current_endpoints: bool = value("nodenet_current_endpoints")
+        #: Whether the node arms a guard. In check mode it only reports that it would.
+        self.has_guard: bool = value("nodenet_commit_confirm")
+        self.guard_timeout: int = value("nodenet_commit_confirm_timeout")
+        #: The position in ``nodenet_probes`` and the kind of each check.
+        self.probes = [{"position": step["position"], "kind": step["kind"]} for step in value("nodenet_probes")]
+        #: The absolute path; empty if there is no such file.
+        self.probe_tasks: str = (value("nodenet_probe_tasks") or {}).get("path", "")
+        self.plan_name: str = value("nodenet_plan")
+        self.batches: list[int | str] = value("nodenet_serial")
+        # An invalid entry on one host stops the run before the first batch.
+        value("node_expect")
+        if value("nodenet_planned_input") and self.plan_name and self.has_current_endpoints:
+            raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
+                             "to false")
+
+    @classmethod
+    def of_host(cls, host: str) -> Window:
+        """Return the window that the first task of apply has resolved and checked."""
+        return cls(WindowSettings.of_host(host))
+
+    @property
+    def plan(self) -> EnforcedPlan | None:
+        """The plan to enforce. Raises ``StateError``."""
+        return _read_plan(self.plan_name, self.has_current_endpoints) if self.plan_name else None
+
+    @property
+    def separates_endpoints(self) -> bool:
+        """Whether the modules must separate the movement of endpoints from other changes."""
+        return self.has_current_endpoints and (bool(self.plan_name) or self.settings.makes_plan)
+
+    def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], modules: NodeModules) -> str:
+        """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
+        if self.is_strict and any(result.get("is_node") is False for result in results.values()):
+            return _NO_NODE
+        return self.plan.node_problem(host, results, modules) if self.plan else ""
+
+    @property
+    def compares_losses(self) -> bool:
+        """Whether only the losses of the plan are accepted."""
+        return self.is_strict and self.plan is not None
+
+    def shown_losses(self, host: str) -> ShownLosses | None:
+        """Return the only losses that a host can accept; None if no plan limits them."""
+        return self.plan.shown_losses(host)._replace(is_strict=self.is_strict) if self.plan else None
+
+    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]],
+                     outlook: Mapping[str, Any] | None) -> str:
+        """Return the losses of a host that a strict window refuses. Those of floating IPs need the verdict."""
+        return self.plan.loss_problem(host, results, outlook) if self.is_strict and self.plan else ""
+
+    def missing_protections(self) -> Iterator[str]:
+        """Yield what a strict window lacks to change a node."""
+        if not self.plan_name:
+            yield "a reviewed plan: run metal.nodenet.plan, and pass its plan.json as nodenet_plan"
+        if not self.probes and not self.probe_tasks:
+            yield "a probe: set nodenet_probes or nodenet_probe_tasks"
+        if not self.has_guard:
+            yield "a guard: remove nodenet_commit_confirm: false"
+
+
+def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> dict[str, Window]:
+    """Return the window of each host. Raises ``ValueError`` or ``StateError`` if one must stop the whole run."""
+    windows: dict[str, Window] = {}
+    invalid: dict[str, list[str]] = {}
+    for host, settings in by_host.items():
+        try:
+            window = windows[host] = Window(settings)
+            if window.is_strict and not check_mode and (missing := list(window.missing_protections())):
+                raise ValueError(f"nodenet_strict: true needs {'; and '.join(missing)}")
+        except ValueError as error:
+            invalid.setdefault(str(error).rstrip("."), []).append(host)
+    if invalid:
+        raise ValueError(f"{_with_hosts(invalid)}. {written_so_far()}")
+    weaker: dict[str, list[str]] = {}
+    for host, window in windows.items():
+        if window.plan:
+            for text in dict.fromkeys(window.plan.weaker_settings(host, window.settings, len(windows))):
+                weaker.setdefault(text, []).append(host)
+    if weaker:
+        raise ValueError(less_protection(_with_hosts(weaker)))
+    return windows
+
+
+def less_protection(differences: str) -> str:
+    """Return the message for a run whose variables protect it less than those of its plan."""
+    return (f"The window has less protection than the plan has shown. {differences}. {written_so_far()}. Use the "
+            f"planned values, or {PLAN_AGAIN}")
+
+
+def _with_hosts(hosts_by_text: Mapping[str, list[str]]) -> str:
+    return first_of((f"{first_names(hosts)}: {text}" for text, hosts in hosts_by_text.items()), ". ")

@@ -1,0 +1,57 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Stops a run that writes if a misspelled variable could make it unsafe."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+
+from ....module_utils.messages import first_names
+from .entry_lists import SEPARATOR
+from .host_variables import PREFIXES, variables_by_host
+from .protections import PROTECTING
+from .settings import Variables
+from .unknown_variables import describe_misspelled, misspelled
+
+#: A rollback is urgent, so only a mistake in what it undoes stops it.
+OF_ROLLBACK = ("nodenet_hosts", "nodenet_rollback_run")
+
+
+def refuse_near_misses(variables: Variables) -> None:
+    """Raise ``ValueError`` if the host of a role's task has a misspelled variable that must stop the run."""
+    if problems := list(_problems(variables, None)):
+        raise ValueError(". ".join(problems))
+
+
+def refuse_near_misses_of_play(variables: Variables, only: Collection[str] | None = None) -> None:
+    """Raise ``ValueError`` if any host of the play has one. ``only``: the variables whose near misses count."""
+    hosts_by_problem: dict[str, list[str]] = {}
+    for host, of_host in variables_by_host(variables):
+        for problem in _problems(of_host, only):
+            hosts_by_problem.setdefault(problem, []).append(host)
+    if hosts_by_problem:
+        problems = [f"{first_names(hosts)}: {problem}" for problem, hosts in hosts_by_problem.items()]
+        raise ValueError(f"{'. '.join(problems)}. No node was changed")
+
+
+def _problems(variables: Variables, only: Collection[str] | None) -> Iterator[str]:
+    near_misses = dict(misspelled(variables.raw))
+    # apply sets this name for each probe, but not yet.
+    if "nodenet_probe" in variables.raw:
+        near_misses["nodenet_probe"] = "nodenet_probes"
+    for name, meant in near_misses.items():
+        if (only is not None and meant not in only) or _is_used(name, variables, near_misses):
+            continue
+        if only is not None or meant.partition(SEPARATOR)[0] in PROTECTING:
+            yield f"{describe_misspelled(name, meant)} That variable protects the nodes, so correct or rename this one"
+        elif variables.is_on("nodenet_strict"):
+            yield f"{describe_misspelled(name, meant)} With nodenet_strict, you must correct or rename it"
+
+
+def _is_used(name: str, variables: Variables, near_misses: Collection[str]) -> bool:
+    """Return whether a template in one of our variables has the name, which is then a variable of the user."""
+    in_template = re.compile(rf"\{{[{{%][^}}]*\b{re.escape(name)}\b").search
+    return any(in_template(repr(value)) for other, value in variables.raw.items()
+               if str(other).startswith(PREFIXES) and other not in near_misses)

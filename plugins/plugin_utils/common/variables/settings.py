@@ -1,0 +1,433 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts variables to the options of modules, for roles, playbooks and audits.
+
+The variables of the roles follow from the options of the modules. A task of the collection asks for them with variables
+of its own:
+
+- ``nodenet_role_options: true``: each option has a variable of the role ``kube_nat`` or ``calico_nat``.
+- ``nodenet_node_options: true``: the variables of the role ``node`` apply, too.
+- ``nodenet_task_options: {OPTION: VARIABLE}``: these variables give these options, if they are set.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from functools import cache
+from typing import Any, NamedTuple
+
+from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.utils.display import Display
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.blanks import Blank, is_blank, read_blanks
+from ....module_utils.commands.arguments import ARGUMENTS
+from ....module_utils.commands.rule_modules import mode_after
+from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
+from ....module_utils.messages import short_repr
+from ....module_utils.option_table import given_options, is_set
+from ....module_utils.state_dir import DEFAULT_PATH
+from ..arguments import given_arguments
+from ..runtime.templating import as_text, evaluate, with_variables
+from .blank_variables import blanks_in, is_role_default
+from .entry_lists import SEPARATOR, join_entries, parts_of
+from .evaluated_once import HAS_LOOK, evaluated_once
+from .kubespray import kubespray_options
+from .option_variables import name_inputs, replacing_options
+from .references import References, missing_facts
+from .role_defaults import HOST_DEFAULTS, NODE_DEFAULTS, ROLE_DEFAULTS
+from .site import is_our_playbook, site_paths
+from .variable_table import VARIABLES
+
+KUBE_PROXY = "kube_nat_chains"
+CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
+#: The variables of the role ``node`` by option.
+NODE_VARIABLES = {
+    "node_name": "node_name", "node_labels": "node_labels", "node_addresses": "node_addresses",
+    "expect_plan": "node_expect_plans",
+    **{option: f"node_{option}" for option in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
+                                               "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
+#: The steps of a role set this to the result of ``node_agent`` that names the stored configurations.
+STORED_BEFORE = "node_stored_before"
+#: The key of a playbook's snapshot that has the files of ``node_cluster``, if they are its source.
+OF_NODE_CLUSTER = "of_node_cluster"
+#: The beginnings of the variables that the tasks of a role or of apply evaluate once for each host.
+_EVALUATED_ONCE = ("kube_nat_", "calico_nat_", "node_", "prerequisites_", "persistence_", "nodenet_refuse",
+                   "nodenet_accept", "nodenet_plan", "nodenet_allow_empty")
+#: A variable that uses one of these changes from step to step.
+_SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
+                 *(f"calico_nat_{module.removeprefix('calico_')}_result" for module in CALICO_MODULES)}
+#: Options that all modules of Calico have. They share one variable.
+_CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
+#: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
+_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks", "cluster_read_at",
+             "expect_followed", "keep_reachable", "cluster_versions")
+#: Options that only concern runs that write.
+_OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
+#: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
+_SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
+                     "select": "nodenet_select"}
+#: The variables for its other options.
+_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty",
+                       "max_service_loss_percent": "nodenet_max_service_loss_percent", "overlaps": "nodenet_overlaps",
+                       "service_cidrs": "nodenet_service_cidrs", "node_networks": "nodenet_node_networks"}
+
+
+def as_switch(name: str, value: Any) -> bool:
+    """Return the value of the variable ``name`` as a boolean. Raises ``ValueError``."""
+    try:
+        return bool(boolean(value))
+    except TypeError:
+        raise ValueError(f"{name}: {short_repr(value)} is neither true nor false") from None
+
+
+class Variables:
+    """The variables of one task on one host."""
+
+    def __init__(self, values: Mapping[str, Any], templar: Any, extra: Collection[str] = ()) -> None:
+        #: The variables as Ansible has passed them, with templates.
+        self.raw = values
+        #: The names of the extra variables.
+        self.extra = extra
+        self.templar = templar
+
+    @classmethod
+    def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
+        """Return the variables of the task that an action plugin runs."""
+        return cls(task_vars or {}, action._templar, action._task.get_variable_manager().extra_vars)
+
+    def get(self, name: str) -> Any:
+        """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
+        if name not in self.raw:
+            return None
+        if HAS_LOOK not in self.raw or not name.startswith(_EVALUATED_ONCE):
+            return evaluate(self.templar, self.raw[name])
+        used = References().of([name], [self.raw])
+        if not used or not used.isdisjoint(_SET_BY_STEPS):
+            return evaluate(self.templar, self.raw[name])
+        # The key has the template, because tasks can have different defaults for one variable.
+        return evaluated_once(self.raw, f"{name} {self.raw[name]!r}", lambda: self._evaluate(name, used))
+
+    def _evaluate(self, name: str, used: Collection[str]) -> Any:
+        """Return the value of a template, for which our variables in ``used`` have the values that other tasks get."""
+        values = {}
+        # Ansible reports a variable that uses itself.
+        for other in used if name not in used else ():
+            # The template may handle a variable that is undefined or omitted.
+            with suppress(AnsibleError):
+                if other.partition(SEPARATOR)[0] in _own_variables() and (value := self.get(other)) is not None:
+                    values[other] = as_text(value)
+        return evaluate(self.with_values(values).templar if values else self.templar, self.raw[name])
+
+    def read(self, name: str) -> Any:
+        """Like :meth:`get`, but raise ``AnsibleActionFail`` with the name if the value cannot be evaluated."""
+        if problem := missing_facts(name, self.raw):
+            raise AnsibleActionFail(f"{name}: {problem}")
+        try:
+            return self.get(name)
+        except AnsibleError as error:
+            raise AnsibleActionFail(f"{name}: {error.message}") from None
+
+    def with_values(self, values: Mapping[str, Any]) -> Variables:
+        """Return these variables with further ones, which their templates see, too."""
+        return self.of_values({**self.raw, **values})
+
+    def of_values(self, values: dict[str, Any]) -> Variables:
+        """Return other variables in the same task, such as those of another host."""
+        return Variables(values, with_variables(self.templar, values), self.extra)
+
+    def is_on(self, name: str, default: bool = False) -> bool:
+        """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
+        value = self.read(name)
+        return default if value is None else as_switch(name, value)
+
+
+class Options(NamedTuple):
+    """The options of one run of a module."""
+
+    values: dict[str, Any]
+    #: The variable that gave each option, or that the user would set for it. Also ``EntryList.places``.
+    variables: dict[str, str]
+
+    def name_variables(self, message: str) -> str:
+        """Return a message of the module with the names of variables instead of those of options."""
+        return replacing_options(self.variables)(name_inputs(message, self.variables, self.values))
+
+    def given(self, module: str) -> Options:
+        """Return those that are set, see ``given_options``. Raises ``AnsibleActionFail``."""
+        spec = ARGUMENTS[module]["argument_spec"] if module in ARGUMENTS else {}
+        try:
+            return Options(given_options(spec, self.values), self.variables)
+        except ValueError as error:
+            raise AnsibleActionFail(self.name_variables(str(error))) from None
+
+
+class _Given(NamedTuple):
+    """The value of one option."""
+
+    variable: str
+    value: Any
+    #: See ``EntryList``.
+    places: Mapping[str, str] = {}
+    #: The variables that would give a value or entries, if they were not blank.
+    blank_names: Collection[str] = ()
+
+
+def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
+    """Return the options of a task. Its ``arguments``, such as ``module_defaults``, apply where no variable does."""
+    if variables.get("nodenet_role_options"):
+        return _options_in_role(module, arguments, variables)
+    given = _named_options(variables)
+    options = Options({**arguments, **given.values}, given.variables).given(module)
+    if module in (*ARGUMENTS, "nftables_readiness"):
+        options.values.update(kubespray_options(options.values, variables.get))
+    _add_blanks(options, _blanks_of_task(module, {name: arguments[name] for name in arguments.keys() - given.values}))
+    return options
+
+
+def is_switched_on(module: str, variables: Variables) -> bool:
+    """Return whether a task runs its module. Only the roles have switches. Raises ``ValueError``."""
+    if not variables.get("nodenet_role_options"):
+        return True
+    # Saved files do not contain the node's addresses.
+    if module == "calico_host_ips" and variables.read("calico_nat_saves") and _option_value(
+            ["calico_nat_host_ips_addresses"], variables, {}).value is None:
+        return False
+    if variables.get("nodenet_node_options"):
+        return module in audited_modules(variables, has_calico=False)
+    return module == KUBE_PROXY or variables.is_on(prefix_of(module), True)
+
+
+def unstored_modules(variables: Variables) -> list[str]:
+    """Return the modules of the role ``node`` whose configuration the user does not want to keep on the node."""
+    def is_stored(module: str) -> bool:
+        names = [*_role_names(module, "remember"), "node_remember"]
+        name, value = _first_set(names, variables)
+        return value is not None and as_switch(name, value)
+
+    return [module for module in audited_modules(variables, has_calico=False) if not is_stored(module)]
+
+
+def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
+    is_node = bool(variables.get("nodenet_node_options"))
+    # A configuration that an earlier run has stored would undo this run, so the module must update it.
+    was_stored = is_node and module in (variables.raw.get(STORED_BEFORE) or {}).get("stored", ())
+    if was_stored:
+        variables = variables.with_values({"fleet_updates_stored": True})
+    given, blanks = _role_options(module, variables, is_node)
+    options = Options({**Options(dict(arguments), {}).given(module).values, **given.values}, given.variables)
+    options.values.pop("exclusive", None)
+    of_defaults = {name: arguments[name] for name in arguments.keys() - {"exclusive", *given.values}}
+    snapshot = variables.raw.get("fleet_snapshot") or {}
+    if "sha256" in snapshot and snapshot["sha256"] in str(options.values.get("cluster")):
+        blanks += read_blanks(snapshot.get("blanks"))
+        options.values.update(_with_a_value({"cluster_read_at": snapshot.get("read_at")}))
+    _add_blanks(options, [*blanks, *_blanks_of_task(module, of_defaults)])
+    if variables.get("fleet_removes"):
+        options.values["remember"] = was_stored
+    if is_node:
+        _warn_about_state_dirs(module, variables)
+    if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):
+        options.values["kube_proxy_mode"] = mode
+    options.values.update(kubespray_options(options.values, variables.get))
+    return options
+
+
+def snapshot_options(arguments: Mapping[str, Any], variables: Variables) -> Options:
+    """Return the options of ``cluster_snapshot`` in a playbook: ``arguments``, and what the user's variables say."""
+    given = _with_a_value({option: variables.read(name) for option, name in _SNAPSHOT_VARIABLES.items()})
+    return Options({**arguments, **given}, {**_SOURCE_VARIABLES, **_SNAPSHOT_VARIABLES})
+
+
+def audit_options(module: str, variables: Variables) -> Options:
+    """Return the options that the role ``node`` would pass to a module, without those that only concern writing."""
+    options, _blanks = _role_options(module, variables, is_node=True, without=_OF_WRITING)
+    return Options(_with_a_value({**options.values, **kubespray_options(options.values, variables.get)}),
+                   options.variables)
+
+
+def audited_modules(variables: Variables, has_calico: bool) -> list[str]:
+    """Return the modules that are switched on. Raises ``ValueError``."""
+    modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", True) else []
+    if variables.is_on("node_calico_nat", has_calico):
+        modules += [name for name in CALICO_MODULES if variables.is_on(prefix_of(name), True)]
+    return modules
+
+
+def cluster_paths(value: Any, variables: Variables) -> Any:
+    """Return the value of a variable such as ``node_cluster`` with the paths that it has in the user's playbooks."""
+    folder = variables.raw.get("playbook_dir")
+    return site_paths(value, str(folder)) if is_our_playbook(folder) else value
+
+
+def prefix_of(module: str) -> str:
+    """Return what the variables of a module begin with."""
+    return "kube_nat" if module == KUBE_PROXY else f"calico_nat_{module.removeprefix('calico_')}"
+
+
+def role_variables(module: str) -> dict[str, list[str]]:
+    """Return the variables of each option in the module's own role, the most specific first."""
+    return {option: _role_names(module, option) for option in ARGUMENTS[module]["argument_spec"]
+            if option not in _INTERNAL}
+
+
+@cache
+def _own_variables() -> set[str]:
+    """Return the variables that are evaluated once. Users have others with these prefixes, which keep their types."""
+    names = {*VARIABLES, *ROLE_DEFAULTS, *HOST_DEFAULTS, *NODE_VARIABLES.values(), *map(prefix_of, CALICO_MODULES),
+             *(name for module in MODULE_ORDER for names in role_variables(module).values() for name in names)}
+    return {name for name in names if name.startswith(_EVALUATED_ONCE)}
+
+
+def _named_options(variables: Variables) -> Options:
+    names: Mapping[str, str] = variables.get("nodenet_task_options") or {}
+    values = {option: variables.read(name) for option, name in names.items()}
+    if "cluster" in values:
+        values["cluster"] = _cluster_files(names["cluster"], values["cluster"], variables) or None
+    return Options(_with_a_value(values), dict(names))
+
+
+def _role_names(module: str, option: str) -> list[str]:
+    own = f"{prefix_of(module)}_{option}"
+    if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
+        return [own]
+    if option == "dataplane" and module in ("calico_masq", "floating_ip"):
+        return [own, "calico_nat_dataplane"]
+    return ["calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"]
+
+
+def _role_options(module: str, variables: Variables, is_node: bool,
+                  without: Collection[str] = ()) -> tuple[Options, list[Blank]]:
+    values: dict[str, Any] = {}
+    sources: dict[str, str] = {}
+    blanks: list[Blank] = []
+    for option, names in role_variables(module).items():
+        if option in without:
+            continue
+        if is_node and option in NODE_VARIABLES:
+            # Modules, guard and node agent share one state directory.
+            names = [*(name for name in names if option != "state_dir" or name in variables.extra),
+                     NODE_VARIABLES[option]]
+        if not without:
+            # An audit has no check for vanished Services, so it needs no switch.
+            names = _with_playbook_switch(names, variables)
+        spec = ARGUMENTS[module]["argument_spec"][option]
+        given = _option_value(names, variables, spec)
+        if given.variable.endswith("_expect_plans"):
+            given = given._replace(value=_plan_of(module, given.variable, given.value))
+        values[option] = given.value
+        sources.update({option: given.variable, **given.places})
+        if option not in _OF_WRITING:
+            blanks += _blanks_of_variables(option, spec, given, variables)
+    values = Options(_with_a_value(values), sources).given(module).values
+    if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
+        values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
+    return Options(values, sources), blanks
+
+
+def _with_playbook_switch(names: list[str], variables: Variables) -> list[str]:
+    """Return the variables of an option. If ``nodenet_allow_empty`` is true, it replaces ``kube_nat_allow_empty``."""
+    if names == ["kube_nat_allow_empty"] and boolean(variables.read("nodenet_allow_empty"), strict=False):
+        return ["nodenet_allow_empty"]
+    return names
+
+
+def _blanks_of_variables(option: str, spec: Mapping[str, Any], given: _Given, variables: Variables) -> list[Blank]:
+    is_part = bool(parts_of(given.variable.partition(SEPARATOR)[0], variables.raw))
+    blanks = [Blank(name, [option], variables.read(name) is None, is_part) for name in given.blank_names
+              if not is_role_default(name, variables.raw[name])]
+    nested = blanks_in(option, spec, given.value, {option: given.variable, **given.places})
+    return [*blanks, *(blank for blank in nested if blank.is_nested)]
+
+
+def _blanks_of_task(module: str, arguments: Mapping[str, Any]) -> list[Blank]:
+    specs = ARGUMENTS[module]["argument_spec"] if module in ARGUMENTS else {}
+    return [blank for option in sorted(arguments.keys() & specs.keys() - {"blanks", *_OF_WRITING})
+            for blank in blanks_in(option, specs[option], arguments[option], {})]
+
+
+def _add_blanks(options: Options, blanks: Iterable[Blank]) -> None:
+    if items := [blank._asdict() for blank in blanks]:
+        options.values["blanks"] = items
+
+
+def _option_value(names: list[str], variables: Variables, spec: Mapping[str, Any]) -> _Given:
+    name, value = _first_set(names, variables)
+    parts = {part: variables.read(part) for part in parts_of(name, variables.raw)}
+    consulted = [*names[:names.index(name) + 1], *parts]
+    if name == "node_labels":
+        consulted.append("node_zone")
+    blank_names = [other for other in consulted if other in variables.raw and is_blank(variables.read(other))]
+    if name == "node_labels" and (zone := variables.read("node_zone")):
+        return _Given("node_zone", {ZONE_LABEL: zone}, blank_names=blank_names)
+    # For these two variables of the role node, the empty value is the default.
+    if name in ("node_labels", "node_addresses") and value in ({}, []):
+        value = None
+    given = _joined(name, value, parts, variables, spec) if parts else _Given(name, value)
+    return given._replace(blank_names=blank_names)
+
+
+def _joined(name: str, value: Any, parts: Mapping[str, Any], variables: Variables, spec: Mapping[str, Any]) -> _Given:
+    values = {name: value, **parts} if name in variables.raw else parts
+    lists = given_arguments(dict.fromkeys(values, spec), values)
+    if not lists:
+        return _Given(name, None)
+    try:
+        joined = join_entries(name, lists)
+    except ValueError as error:
+        raise AnsibleActionFail(str(error)) from None
+    return _Given(next(filter(lists.get, lists), next(iter(lists))), joined.entries, joined.places)
+
+
+def _cluster_files(name: str, value: Any, variables: Variables) -> Any:
+    """Return the files for the option ``cluster``. A playbook that has read ``node_cluster`` uses its snapshot."""
+    snapshot = variables.raw.get("fleet_snapshot") or {}
+    if name == "node_cluster" and "fleet_source" in variables.raw and OF_NODE_CLUSTER in snapshot:
+        return [snapshot["path"]]
+    return cluster_paths(value, variables)
+
+
+def _first_set(names: Iterable[str], variables: Variables) -> tuple[str, Any]:
+    """Return the first variable that has a value, and the value; otherwise the last variable, and None."""
+    for name in names:
+        value = variables.read(name)
+        if value is not None:
+            return name, value
+    if name in variables.raw and name in NODE_DEFAULTS:
+        # Null has replaced the default of the role.
+        return name, variables.with_values({name: NODE_DEFAULTS[name]}).read(name)
+    return name, None
+
+
+def _plan_of(module: str, name: str, plans: Any) -> Any:
+    if plans and not isinstance(plans, Mapping):
+        raise AnsibleActionFail(f"{name}: {short_repr(plans)} is not a dictionary with a plan for each module")
+    return (plans or {}).get(module)
+
+
+def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
+    return {option: value for option, value in values.items() if is_set(option, value, is_variable=True)}
+
+
+def _proxy_mode(variables: Variables) -> str:
+    """Return the mode that the role ``node`` has just given kube-proxy's rules; empty if it does not manage them.
+
+    Calico's dataplane can follow that mode, and in check mode the node still shows the old one.
+    """
+    result = variables.raw.get("kube_nat_result")
+    if not result or any(result.get(key) for key in ("skipped", "skip_reason", "failed", "not_compared")):
+        return ""
+    return mode_after(result, variables.get("kube_nat_state") or variables.get("node_state"),
+                      variables.get("kube_nat_mode"))
+
+
+def _warn_about_state_dirs(module: str, variables: Variables) -> None:
+    shared = variables.get("node_state_dir")
+    for name, harmless in ((role_variables(module)["state_dir"][0], shared), ("persistence_state_dir", DEFAULT_PATH)):
+        path = variables.get(name)
+        if path not in (None, shared, harmless) and name not in variables.extra:
+            Display().warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "
+                              "directory. Set node_state_dir instead")

@@ -1,0 +1,50 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Judges where a connection goes whose destination is not an address of a Service. ``judge.py`` does the rest."""
+
+from __future__ import annotations
+
+from .....module_utils.diagnosis.cause import UNCERTAIN, Cause, Status
+from .....module_utils.diagnosis.check import Hop
+from .....module_utils.diagnosis.frontends import FLOATING_IP, HOST_PORT, POD, UNUSED_IP
+from .....module_utils.diagnosis.intent import NO_ENDPOINTS, endpoint_of
+from .....module_utils.diagnosis.judge import DIVERTED
+from .....module_utils.diagnosis.pod_network.evidence import hidden_dataplane
+from .....module_utils.diagnosis.proxy_rules import REDIRECTED
+from .....module_utils.reconcile.drift import NOT_DELIVERED
+from .....module_utils.trace.model.describe import describe_endpoint
+from .....module_utils.trace.model.rules import DNAT
+
+_FIXES = {HOST_PORT: "Check that the CNI has the plugin portmap, and create the pod again",
+          FLOATING_IP: "Check that floatingIPs is Enabled in the FelixConfiguration, and that calico-node works there"}
+
+
+def misdirected(hop: Hop) -> Cause | None:
+    """Return a cause if a node does not send a request where its destination is, or if that cannot be told."""
+    view, kind, exchange = hop.view, hop.intent.frontend_kind, hop.exchange
+    if hop.intent.port:
+        return None
+    branch, is_local, endpoints = exchange.request.branch, exchange.request.is_local, hop.intent.endpoints or ()
+    if exchange.works and (hidden := hidden_dataplane(view.network)):
+        return hidden
+    if not endpoint_of(view, branch.packets, endpoints):
+        if branch.original:
+            is_certain = kind in (POD, HOST_PORT, FLOATING_IP) and not is_local
+            target = describe_endpoint(view.rules, branch.packets.destination, branch.packets.destination_port)
+            return Cause(DIVERTED if is_certain else REDIRECTED, f"requests are diverted to {target}",
+                         exchange.last_step(DNAT), "by", Status.FAILS if is_certain else Status.UNKNOWN,
+                         fix="" if is_certain else "If that is intended, ask about this address")
+        if kind in _FIXES and endpoints[0].node_name == view.node_name and (exchange.works or kind == FLOATING_IP) and (
+                not _is_dropped_before_nat(hop)):
+            return Cause(NOT_DELIVERED, f"no rule translates the {kind} to {endpoints[0].target}", fix=_FIXES[kind])
+    if kind == UNUSED_IP and exchange.works:
+        if is_local and not view.mode.binds_cluster_ips:
+            return Cause(UNCERTAIN, "no Service has this address and port, but the node itself receives the requests",
+                         outcome=Status.UNKNOWN, fix="Check the program that listens there")
+        return Cause(NO_ENDPOINTS, "no Service has this address and port", fix="Check address, port and protocol")
+    return None
+
+
+def _is_dropped_before_nat(hop: Hop) -> bool:
+    return not hop.exchange.works and not hop.exchange.later and hop.exchange.deciding_step.hook == "PREROUTING"

@@ -1,0 +1,199 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Derives the checks of masquerading, floating IPs and blocked ranges from the export and from inline data.
+
+Both count. So inline data fails the checks if it contradicts the export, or lacks a part of it.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from ipaddress import ip_network
+from typing import Any
+
+from ansible.module_utils.common.validation import check_type_list
+from ansible.module_utils.parsing.convert_bool import boolean
+
+from ...module_utils.messages import short_repr
+from ...module_utils.netfilter.model import FAMILIES
+from ..change.look.exported_pods import pool_networks_in
+from .checks import Checks
+from .export import Export, Item, family, plain, value
+from .network import CLIENT, GATEWAY, PORT, Network, is_in
+from .nodes import Node
+from .settings import ScenarioError
+
+
+def _objects(given: Any) -> list[Item]:
+    """Return the objects in a variable, which can be an object, a List, or a list of these."""
+    entries = given if isinstance(given, list) else [given] if given else []
+    return [item for entry in entries for item in entry.get("items", [entry])]
+
+
+def _cidr(text: str) -> str:
+    return str(ip_network(text.strip(), strict=False))
+
+
+class CalicoChecks:
+    """Adds the checks of Calico's rules for one node."""
+
+    def __init__(self, export: Export, node: Node) -> None:
+        self._export, self._node = export, node
+        self._felix = {**(export.named("FelixConfiguration", "default").get("spec") or {}),
+                       **(export.named("FelixConfiguration", f"node.{node.name}").get("spec") or {})}
+        self._action = str(self._option("calico_nat_service_loop_block_action", "serviceLoopPrevention")).lower()
+
+    def pools(self) -> dict[str, bool]:
+        """Return the pools of pods, and whether each is masqueraded."""
+        pools = {}
+        for pool in [*_objects(self._node.variables.get("calico_nat_masq_pools")), *self._export.kinds["IPPool"]]:
+            spec = pool.get("spec") or {"cidr": pool["cidr"], "natOutgoing": pool.get("masquerade")}
+            if spec.get("allowedUses") != ["LoadBalancer"]:
+                pools[_cidr(spec["cidr"])] = bool(boolean(spec.get("natOutgoing") or False))
+        return pools
+
+    def blocked(self) -> list[str]:
+        """Return the ranges whose unused addresses the node blocks."""
+        return self._ranges() if not self._switched_off("calico_nat_service_loop_block") else []
+
+    def add(self, network: Network, checks: Checks) -> None:
+        """Add all checks, and note the features that are switched off."""
+        for feature, switch, subjects, add in (
+                ("masquerading", "calico_nat_masq", list(self.pools()), self._masquerading),
+                ("floating IPs", "calico_nat_floating_ip", list(self.floating_ips()), self._floating_ip),
+                ("blocked ranges", "calico_nat_service_loop_block", self._ranges(), self._blocked_range)):
+            reason = self._switched_off(switch) or ("" if subjects else "neither the export nor a variable has any")
+            if reason:
+                checks.left_out[f"{feature}, because {reason}"].add(self._node.host)
+                continue
+            for subject in subjects:
+                if family(subject) == 6 and self._felix.get("ipv6Support") is False:
+                    checks.left_out["IPv6 of Calico, because ipv6Support is false"].add(subject)
+                else:
+                    add(subject, network, checks)
+
+    def add_contradictions(self, checks: Checks) -> None:
+        """Add the failures that the export shows without a packet."""
+        node, pods = self._node, self._export.placed_pods
+        if not self._switched_off("calico_nat_masq") and node.switch("calico_nat_masq_exclusive", True):
+            pools = pool_networks_in(_objects(node.variables.get("calico_nat_masq_pools"))) or pods.pools
+            for text in pods.outside_of_pools(node.name, pools, FAMILIES):
+                checks.fail(node, "pools", node.host, text)
+        if not self._switched_off("calico_nat_floating_ip"):
+            for mapping in node.variables.get("calico_nat_floating_ip_mappings", ()):
+                for text in pods.on_other_nodes(node.name, [mapping]):
+                    checks.fail(node, "floating IP", plain(mapping["external"]), text)
+
+    def _option(self, variable: str, felix_field: str) -> Any:
+        return self._node.variables.get(variable, self._felix.get(felix_field))
+
+    def _switched_off(self, switch: str) -> str:
+        """Return why a module writes no rules on this node; empty if it does."""
+        if not self._node.switch("node_calico_nat", False):
+            return "node_calico_nat is false"
+        if not self._node.switch(switch, True):
+            return f"{switch} is false"
+        if switch == "calico_nat_service_loop_block" and self._action == "disabled":
+            return "their action is disabled"
+        inline = {"calico_nat_floating_ip_mappings", "calico_nat_floating_ip_objects"} & set(self._node.variables)
+        if switch == "calico_nat_floating_ip" and not self._node.switch(
+                "calico_nat_floating_ip_enabled", bool(inline) or self._felix.get("floatingIPs") == "Enabled"):
+            return "they are not enabled"
+        return ""
+
+    def _masquerading(self, pool: str, network: Network, checks: Checks) -> None:
+        node, version = self._node, family(pool)
+        source = network.pod_client_in(node, [pool])
+        if source is None:
+            checks.left_out["pools without a free address"].add(pool)
+            return
+        if interface := self._option("calico_nat_masq_interface_filter", "iptablesNATOutgoingInterfaceFilter"):
+            if not re.fullmatch(r"\w[\w.+-]{0,14}", interface):
+                raise ScenarioError(f"{node.host}: the interface filter of masquerading, {short_repr(interface)}, is "
+                                    "not the name of an interface")
+            network.interfaces[node.name] = interface.replace("+", "0")
+        fixed = self._option("calico_nat_masq_nat_outgoing_address", "natOutgoingAddress") if version == 4 else None
+        masqueraded = self.pools()[pool]
+        seen = (fixed or network.node_address(node, version)) if masqueraded else source
+        outside = network.outside_client(version)
+        checks.add(node, "masquerading" if masqueraded else "no masquerading", pool, (node.name, CLIENT),
+                   f"tcp {outside} {PORT}",
+                   {"source": source, "replies_from": [f"{outside} {PORT}"], "client_addresses": [seen]})
+
+    def floating_ips(self) -> dict[str, str]:
+        """Return the address of the pod for each floating IP on this node."""
+        variables = self._node.variables
+        pairs = [(entry["external"], entry["internal"])
+                 for entry in variables.get("calico_nat_floating_ip_mappings", ())]
+        for item in [*_objects(variables.get("calico_nat_floating_ip_objects")), *self._export.kinds["Pod"],
+                     *self._export.kinds["WorkloadEndpoint"]]:
+            if (value(item, "spec", "nodeName") or value(item, "spec", "node")) in (self._node.name, None):
+                pairs += _translations(item)
+        return {plain(external): plain(internal) for external, internal in pairs}
+
+    def _floating_ip(self, external: str, network: Network, checks: Checks) -> None:
+        node, internal = self._node, self.floating_ips()[external]
+        # The scenario would create a pod with any address, and so hide a typo.
+        if (reason := self._why_no_pod_has(internal)) and not checks.settings.skips(external):
+            raise ScenarioError(f"{node.host}: the floating IP {external} leads to {internal}, but {reason}. Correct "
+                                f"the address, renew the export, or add {external} to the setting skip")
+        network.add_endpoint(internal, PORT, self._export.layout.node_by_pod.get(internal, node.name))
+        if network.places[internal][0] != node.name:
+            if self._export.layout.node_by_pod.get(internal, node.name) == node.name:
+                checks.fail(node, "floating IP", external, f"{internal} is also used on another node")
+            return
+        source = network.outside_client(family(external))
+        for protocol in ("tcp", "udp"):
+            checks.add(node, "floating IP", external, (GATEWAY, CLIENT), f"{protocol} {external} {PORT}",
+                       {"source": source, "replies_from": [f"{internal} {PORT}"], "client_addresses": [source]})
+
+    def _why_no_pod_has(self, address: str) -> str:
+        """Return how the export shows that no pod has an address; empty if it does not."""
+        known = self._export.pods.addresses
+        if address in known.nodes:
+            return ""
+        if known.are_all:
+            return "no Pod of the export has that address"
+        pools = [pool for pool in self.pools() if family(pool) == family(address)]
+        of_nodes = [cidr for item in self._export.kinds["Node"] for cidr in value(item, "spec", "podCIDRs") or ()]
+        if pools and self._export.kinds["IPPool"] and not is_in(address, [*pools, *of_nodes]):
+            return "that address is in no IP pool"
+        return ""
+
+    def _ranges(self) -> list[str]:
+        variables = self._node.variables
+        configurations = [*_objects(variables.get("calico_nat_service_loop_block_bgp_configuration")),
+                          *self._export.kinds["BGPConfiguration"]]
+        cidrs = [entry["cidr"] for item in configurations if value(item, "metadata", "name") in ("default", None)
+                 for key in ("serviceClusterIPs", "serviceExternalIPs", "serviceLoadBalancerIPs")
+                 for entry in value(item, "spec", key) or ()]
+        cidrs += check_type_list(variables.get("calico_nat_service_loop_block_cidrs", []))
+        return sorted(set(map(_cidr, cidrs)))
+
+    def _blocked_range(self, cidr: str, network: Network, checks: Checks) -> None:
+        address = network.unused(cidr)
+        if address is None:
+            checks.left_out["blocked ranges without an unused address"].add(cidr)
+            return
+        # Port 9 (discard) is unused even if the range is the one address of a Service.
+        checks.add(self._node, "blocked range", cidr, (GATEWAY, CLIENT), f"tcp {address} 9",
+                   {"source": network.outside_client(family(cidr)), **self._block_result(address)})
+
+    def _block_result(self, address: str) -> dict[str, bool]:
+        # In nftables mode, kube-proxy also rejects or drops unused addresses of a ServiceCIDR.
+        if any(is_in(address, value(item, "spec", "cidrs") or ()) for item in self._export.kinds["ServiceCIDR"]):
+            return {"blocked": True}
+        return {"refused" if self._action == "reject" else "dropped": True}
+
+
+def _translations(item: Item) -> Iterator[tuple[str, str]]:
+    """Yield the external and internal addresses of a WorkloadEndpoint, or of a running Pod."""
+    yield from ((entry["externalIP"], entry["internalIP"]) for entry in value(item, "spec", "ipNATs") or ())
+    if value(item, "status", "phase") in ("Succeeded", "Failed") or value(item, "spec", "hostNetwork"):
+        return
+    addresses = [entry["ip"] for entry in value(item, "status", "podIPs") or ()] or [value(item, "status", "podIP")]
+    for external in json.loads(value(item, "metadata", "annotations", "cni.projectcalico.org/floatingIPs") or "[]"):
+        yield from ((external, address) for address in addresses if address and family(address) == family(external))

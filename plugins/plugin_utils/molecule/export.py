@@ -1,0 +1,103 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The objects of a cluster export, as the checks need them.
+
+This package shares no logic with the code that computes rules, so that a fault there cannot hide itself.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from ipaddress import ip_address
+from itertools import chain, zip_longest
+from typing import Any, TypeVar
+
+from ...module_utils.expectations.layout import ClusterLayout
+from ..change.look.exported_pods import ExportedPods
+from ..common.cluster.known_pods import KnownPods
+from ..common.cluster.pod_names import pod_names
+
+Item = dict[str, Any]
+_T = TypeVar("_T")
+
+
+def value(item: Any, *keys: str) -> Any:
+    """Return a nested field of an object, or None."""
+    for key in keys:
+        item = item.get(key) if isinstance(item, dict) else None
+    return item
+
+
+def name_of(item: Item) -> str:
+    """Return NAMESPACE/NAME."""
+    return f"{value(item, 'metadata', 'namespace') or 'default'}/{value(item, 'metadata', 'name')}"
+
+
+def plain(address: str) -> str:
+    """Return an address in the form that the kernel prints, without a prefix length."""
+    return str(ip_address(address.strip().partition("/")[0]))
+
+
+def family(address: str) -> int:
+    """Return 4 or 6 for an address or a network."""
+    return 6 if ":" in address else 4
+
+
+def varied(items: Iterable[_T], kind: Callable[[_T], object]) -> list[_T]:
+    """Return the items in an order that has one of each kind before it has a second one of any."""
+    by_kind = defaultdict(list)
+    for item in items:
+        by_kind[kind(item)].append(item)
+    return [item for item in chain.from_iterable(zip_longest(*by_kind.values())) if item is not None]
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    """One address and port behind a Service."""
+
+    address: str
+    port_name: str
+    protocol: str
+    port: int
+    node: str
+    ready: bool
+    #: It is terminating, but still serves. It gets connections only if no endpoint is ready.
+    draining: bool
+    has_hints: bool
+
+
+class Export:
+    """All objects by kind, and the endpoints by Service."""
+
+    def __init__(self, items: Iterable[Item]) -> None:
+        self.kinds: dict[str, list[Item]] = defaultdict(list)
+        for item in items:
+            self.kinds[value(item, "kind")].append(item)
+        all_items = list(chain.from_iterable(self.kinds.values()))
+        self.pods = KnownPods(all_items)
+        self.layout = ClusterLayout(all_items, self.pods.addresses.nodes)
+        self.placed_pods = ExportedPods.of(self.layout, self.pods.addresses, pod_names(all_items))
+        self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)
+        for item in self.kinds["EndpointSlice"]:
+            service = value(item, "metadata", "labels", "kubernetes.io/service-name")
+            if service and item.get("addressType") in ("IPv4", "IPv6"):
+                self.endpoints[f"{name_of(item).partition('/')[0]}/{service}"] += _endpoints(item)
+
+    def named(self, kind: str, name: str) -> Item:
+        """Return an object without a namespace, or an empty dictionary."""
+        return next((item for item in self.kinds[kind] if value(item, "metadata", "name") == name), {})
+
+
+def _endpoints(endpoint_slice: Item) -> Iterator[Endpoint]:
+    for entry in endpoint_slice.get("endpoints") or ():
+        conditions = entry.get("conditions") or {}
+        for port in endpoint_slice.get("ports") or ():
+            if entry.get("addresses") and port.get("port"):
+                yield Endpoint(
+                    plain(entry["addresses"][0]), port.get("name") or "", port.get("protocol") or "TCP",
+                    int(port["port"]), entry.get("nodeName") or "", ready=conditions.get("ready") is not False,
+                    draining=conditions.get("serving") is not False and bool(conditions.get("terminating")),
+                    has_hints=bool(entry.get("hints")))

@@ -1,0 +1,92 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Pairs the hosts of an inventory with the Nodes of the export."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from ansible.constants import LOCALHOST
+from ansible.module_utils.parsing.convert_bool import boolean
+
+from ...module_utils.cluster.fields import is_name
+from ...module_utils.expectations.expectation import Expectation
+from ...module_utils.messages import short_repr
+from ..common.variables.expect_variables import read_expectations
+from .export import Export, Item, family, plain, value
+from .settings import ScenarioError, Settings
+
+
+@dataclass
+class Node:
+    """A host of the inventory with its Node object."""
+
+    host: str
+    variables: Mapping[str, Any]
+    item: Item
+
+    @property
+    def name(self) -> str:
+        """The name in the cluster."""
+        return str(self.item["metadata"]["name"])
+
+    @property
+    def addresses(self) -> list[str]:
+        """The addresses of the Node, with the internal ones first."""
+        entries = value(self.item, "status", "addresses") or ()
+        return list(dict.fromkeys(plain(entry["address"]) for kind in ("InternalIP", "ExternalIP")
+                                  for entry in entries if entry.get("type") == kind))
+
+    @property
+    def gets_rules(self) -> bool:
+        """Whether the variables ask for any rules."""
+        is_on = self.switch("node_kube_nat", True) or self.switch("node_calico_nat", False)
+        return is_on and self.variables.get("node_state") != "absent"
+
+    @cached_property
+    def expectations(self) -> list[Expectation]:
+        """The entries of ``node_expect``, which ``variable_problems`` has checked."""
+        return read_expectations(self.variables, self.variables.get)
+
+    def address(self, version: int) -> str | None:
+        """Return the first address of a family."""
+        return next((address for address in self.addresses if family(address) == version), None)
+
+    def switch(self, name: str, default: bool) -> bool:
+        """Return a variable that is true or false."""
+        return bool(boolean(self.variables.get(name, default), strict=False))
+
+
+def find_nodes(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> list[Node]:
+    """Return the hosts that have a Node. ``hosts`` has the variables of each host. Raises ``ScenarioError``."""
+    known = _by_name_and_address(export)
+    nodes: dict[str, Node] = {}
+    for host in dict.fromkeys([*settings.hosts, *sorted(set(hosts) - set(LOCALHOST))]):
+        if host not in hosts or host in LOCALHOST:
+            raise ScenarioError(f"hosts: {host} is not a remote host of the inventory")
+        # node_name comes late, so that a wrong value fails the checks instead of selecting another Node.
+        keys = [host, *(hosts[host].get(name) for name in (
+            "ansible_host", "kube_nat_node_name", "node_name", "kube_override_hostname")), host.partition(".")[0]]
+        item = next((known[key] for key in (str(key).lower() for key in keys if key) if key in known), None)
+        if item is not None and item["metadata"]["name"] not in nodes:
+            nodes[item["metadata"]["name"]] = Node(host, hosts[host], item)
+        elif host in settings.hosts:
+            raise ScenarioError(f"hosts: {host} has no Node of its own in the export. Set its variable node_name")
+    if not nodes:
+        raise ScenarioError("no host of the inventory has the name or an address of a Node in the export, so nothing "
+                            "can be tested. Export the nodes too, or set the variable node_name of the hosts")
+    return list(nodes.values())
+
+
+def _by_name_and_address(export: Export) -> dict[str, Item]:
+    nodes = [Node("", {}, item) for item in export.kinds["Node"]]
+    for node in nodes:
+        if not is_name(node.name):
+            raise ScenarioError(f"Node {short_repr(node.name)}: metadata.name is not a valid name")
+    return {**{node.name.partition(".")[0]: node.item for node in nodes},
+            **{address: node.item for node in nodes for address in node.addresses},
+            **{node.name: node.item for node in nodes}}

@@ -1,0 +1,189 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads what a user's playbook can tell hosts apart by: their traits. ``likeness.py`` compares them.
+
+This runs inside of the isolated Ansible, and runs no task and no lookup of a variable.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import ansible.constants as C
+import yaml
+from ansible.errors import AnsibleError
+from ansible.playbook import Playbook
+
+from ..common.files import COLLECTION
+from ..common.runtime.templating import as_template, evaluate, with_variables
+from ..common.variables.references import References
+from .variables import is_read
+
+#: Ansible's own variables, and those of the connection.
+_OF_ANSIBLE = re.compile(r"ansible_.*|inventory_(hostname|hostname_short|file|dir)|groups|hostvars|vars|omit|"
+                         r"play_hosts|playbook_dir|role_names")
+_HOST_NAMES = {"inventory_hostname", "inventory_hostname_short"}
+#: A template with one of these words can have side effects, or another value each time.
+_IMPURE = {"lookup", "query", "q", "now", "random", "shuffle", "password_hash", "strftime"}
+#: The directories of a role or beside a playbook that tasks read.
+_FOLDERS = ("tasks", "handlers", "templates", "files", "vars", "meta")
+_MAX_BYTES = 1 << 20
+_jinja_parts = re.compile(r"\{\{-?(.*?)-?\}\}|\{%[-+]?\s*(?:el)?if\b(.*?)-?%\}", re.DOTALL).findall
+
+
+class OwnPlaybook:
+    """The plays of a playbook, and the files that they use. Raises ``AnsibleError`` if Ansible cannot load it."""
+
+    def __init__(self, path: str, manager: Any, loader: Any, templar: Any) -> None:
+        self._manager, self._loader, self._templar = manager, loader, templar
+        self._references = References()
+        self._plays = []
+        for play in Playbook.load(path, variable_manager=manager, loader=loader).get_plays():
+            self._plays.append((play, self._hosts_of(play), _PlaySources(play, Path(path))))
+
+    def traits(self, host: str, raw: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the value of each trait of a host, by its name. ``raw``: its variables in the inventory."""
+        of_inventory = self._values(raw)
+        traits = {name: given for name, given in of_inventory.items() if not is_read(name)}
+        traits["its groups"] = dict.fromkeys(raw["group_names"], True)
+        for number, (play, hosts, sources) in enumerate(self._plays, 1):
+            # A play without hosts can still get some from group_by.
+            if host in hosts or not hosts:
+                variables = self._variables(play, self._manager._inventory.get_host(host))
+                traits[f"play {number} ({play.get_name()})"] = {
+                    "variables": {name: given for name, given in self._values(variables).items()
+                                  if given != of_inventory.get(name)},
+                    "expressions": [self._value(as_template(text), variables) for text in sources.expressions],
+                    "mentions": sources.mentions(host)}
+        return traits
+
+    def _variables(self, play: Any, host: Any = None) -> dict[str, Any]:
+        before = self._loader.get_basedir()
+        self._loader.set_basedir(str(_file_of(play).parent))
+        try:
+            return dict(self._manager.get_vars(play=play, host=host))
+        finally:
+            self._loader.set_basedir(before)
+
+    def _hosts_of(self, play: Any) -> set[str]:
+        try:
+            pattern = evaluate(with_variables(self._templar, self._variables(play)), play.hosts)
+        except AnsibleError:
+            # An earlier play computes the pattern.
+            return set()
+        return {host.name for host in self._manager._inventory.get_hosts(pattern, ignore_restrictions=True)}
+
+    def _values(self, variables: Mapping[str, Any]) -> dict[str, Any]:
+        return {name: self._value(given, variables) for name, given in variables.items()
+                if not _OF_ANSIBLE.fullmatch(str(name))}
+
+    def _value(self, given: Any, variables: Mapping[str, Any]) -> Any:
+        """Evaluate a template that uses the host's name. Any other one differs only if its variables do."""
+        words = self._references.of([""], [{"": given}, variables])
+        if words & _HOST_NAMES and not words & _IMPURE:
+            try:
+                return _plain(evaluate(with_variables(self._templar, dict(variables)), given))
+            except AnsibleError:
+                # It also needs facts, results or a vault password.
+                pass
+        return _plain(given)
+
+
+def _file_of(play: Any) -> Path:
+    return Path(play.get_path().rpartition(":")[0])
+
+
+def _plain(given: Any) -> Any:
+    """Return a value for JSON. A pull request may lack the password of an encrypted one."""
+    if ciphertext := getattr(given, "_ciphertext", None):
+        return hashlib.sha256(str(ciphertext).encode()).hexdigest()
+    if isinstance(given, Mapping):
+        return {str(key): _plain(item) for key, item in given.items()}
+    if isinstance(given, (list, tuple)):
+        return [_plain(item) for item in given]
+    return given
+
+
+class _PlaySources:
+    """The texts of a play, and of the roles, included files and templates that it uses."""
+
+    def __init__(self, play: Any, playbook: Path) -> None:
+        self._folder = _file_of(play).parent
+        self._texts: dict[Path, str] = {}
+        self._roles: set[Path] = set()
+        self._expressions: set[str] = set()
+        self._add_file(playbook)
+        self._add_file(_file_of(play))
+        self._add_role(self._folder)
+        for role in play.get_roles():
+            for used in (role, *role.get_all_dependencies()):
+                self._add_role(Path(used.get_role_path()))
+        #: The templates whose value depends on the name of the host.
+        self.expressions = sorted(f"{{{{ {text} }}}}" for text in self._expressions if "inventory_hostname" in text)
+
+    def mentions(self, host: str) -> dict[str, list[str]]:
+        """Return the lines that name a host, and those of the files that are named after it."""
+        name = host if host.replace(".", "").isdigit() else host.partition(".")[0]
+        has_name = re.compile(rf"(?<![^\W_]){re.escape(name)}(?![^\W_])").search
+        mentions = {}
+        for path, text in self._texts.items():
+            if has_name(f"{path.parent.name}/{path.name}"):
+                mentions[str(path)] = text.splitlines()
+            elif name in text and has_name(text):
+                mentions[str(path)] = list(filter(has_name, text.splitlines()))
+        return mentions
+
+    def _add_role(self, folder: Path) -> None:
+        if folder not in self._roles:
+            self._roles.add(folder)
+            for name in _FOLDERS:
+                for path in sorted((folder / name).rglob("*")):
+                    self._add_file(path)
+
+    def _add_file(self, path: Path) -> None:
+        path = path.resolve()
+        is_ours = any(path.is_relative_to(COLLECTION.resolve() / name) for name in ("roles", "playbooks"))
+        if is_ours or path in self._texts or not path.is_file() or path.stat().st_size > _MAX_BYTES:
+            return
+        self._texts[path] = text = path.read_text(encoding="utf-8", errors="replace")
+        for key, given in _entries_of(path, text):
+            self._expressions.update(map("".join, _jinja_parts(given)))
+            if key.endswith(".when"):
+                self._expressions.add(given)
+            elif re.fullmatch(r"[\w./-]{1,200}", given):
+                self._follow(key, given, path.parent)
+
+    def _follow(self, key: str, name: str, beside: Path) -> None:
+        """Add the role or the file that a task names."""
+        if key.endswith("_role.name"):
+            for folder in (self._folder / "roles", *C.DEFAULT_ROLES_PATH):
+                self._add_role(Path(folder, name))
+        elif key.endswith(("_tasks", "_tasks.file", "include_vars", "include_vars.file", "template.src")):
+            for folder in (beside, self._folder):
+                self._add_file(folder / name)
+
+
+def _entries_of(path: Path, text: str) -> list[tuple[str, str]]:
+    """Return the texts in a YAML file, each with the keys that lead to it. Any other file is one text."""
+    if path.suffix in (".yml", ".yaml"):
+        try:
+            return list(_entries(yaml.load(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader)), ""))
+        except yaml.YAMLError:
+            pass
+    return [("", text)]
+
+
+def _entries(part: Any, keys: str) -> Iterator[tuple[str, str]]:
+    if isinstance(part, dict):
+        for key, item in part.items():
+            yield from _entries(item, f"{keys}.{key}")
+    elif isinstance(part, list):
+        for item in part:
+            yield from _entries(item, keys)
+    elif part:
+        yield keys, part

@@ -1,0 +1,163 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides what a user's scenario tests, and describes that."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from ipaddress import ip_network
+from typing import Any
+
+from ansible.module_utils.common.validation import check_type_list
+
+from ...module_utils.expectations.layout import is_within, of_family, valid_networks
+from ...module_utils.messages import join_first, one_line, printable
+from ...module_utils.netfilter.model import FAMILIES
+from .calico import CalicoChecks
+from .checks import Check, Checks
+from .choice import HostChoice, choose_hosts
+from .expected import NodeExpectations, add_unsent, groups_of
+from .export import Export, Item, name_of
+from .network import Network
+from .nodes import Node, find_nodes
+from .services import ServiceChecks, choose_services
+from .settings import ScenarioError, Settings
+
+_SHOWN = 8
+_FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer",
+             "no_reply_from": "no reply"}
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The nodes, their network and the checks."""
+
+    hosts: HostChoice
+    network: dict[str, dict[str, Any]]
+    checks: Checks
+
+    @property
+    def nodes(self) -> list[Node]:
+        """The hosts that get a container."""
+        return self.hosts.nodes
+
+
+def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> Plan:
+    """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check."""
+    export, checks = Export(items), Checks(settings)
+    groups = groups_of(hosts)
+    expected = {node.host: NodeExpectations(export, node, groups) for node in find_nodes(export, hosts, settings)}
+    choice = choose_hosts(export, hosts, settings, expected)
+    calico = [CalicoChecks(export, node) for node in choice.nodes]
+    pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
+    network = Network(export, choice.nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
+    for node in choice.nodes:
+        expected[node.host].place_clients(network)
+    _add_services(export, choice.nodes, network, checks, pools)
+    for node, calico_checks in zip(choice.nodes, calico):
+        calico_checks.add(network, checks)
+        expected[node.host].add(network, checks)
+        if not any(check.host == node.host for check in checks.all):
+            raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
+    add_unsent(expected, choice.nodes, checks)
+    for own in expected.values():
+        _add_contradictions(export, own.node, checks)
+    if choice.identifying and choice.same_as:
+        checks.left_out["differences in values that seem to identify a host"] = choice.identifying
+    return Plan(choice, network.describe(), checks)
+
+
+def _add_services(export: Export, nodes: Sequence[Node], network: Network, checks: Checks,
+                  pools: Sequence[str]) -> None:
+    services = choose_services(export, checks)
+    for service in services:
+        for endpoint in export.endpoints[name_of(service)]:
+            network.add_endpoint(endpoint.address, endpoint.port, endpoint.node)
+    for node in nodes:
+        if node.switch("node_kube_nat", True):
+            service_checks = ServiceChecks(export, node, network, checks, pools)
+            for service in services:
+                service_checks.add(service)
+        else:
+            checks.left_out["Services, because node_kube_nat is false"].add(node.host)
+
+
+def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:
+    """Add the failures that the export shows for any host, also for one without a container."""
+    if node.variables.get("node_state") == "absent":
+        _add_remaining_endpoints(export, node, checks)
+    if not node.gets_rules:
+        return
+    CalicoChecks(export, node).add_contradictions(checks)
+    given = valid_networks(check_type_list(node.variables.get("kube_nat_nodeport_addresses") or []))
+    for name in FAMILIES if node.switch("node_kube_nat", True) else ():
+        networks = [text for text in of_family(given, name) if not ip_network(text).is_loopback]
+        addresses = of_family(node.addresses, name)
+        if networks and addresses and not any(is_within(address, networks) for address in addresses):
+            checks.fail(node, "node port addresses", node.host,
+                        f"kube_nat_nodeport_addresses has none of the Node's addresses {', '.join(addresses)}")
+
+
+def _add_remaining_endpoints(export: Export, node: Node, checks: Checks) -> None:
+    """Add a failure unless a node is drained."""
+    services = {service for service, endpoints in export.endpoints.items() for endpoint in endpoints
+                if endpoint.ready and (endpoint.node or export.layout.node_of(endpoint.address)) == node.name}
+    if services:
+        checks.fail(node, "removal", node.host,
+                    f"node_state is absent, but the node has ready endpoints of {_some(services)}. Drain it and renew "
+                    f'the export, or add "{node.host}: removal" to the setting skip')
+
+
+def summary(plan: Plan) -> Iterator[str]:
+    """Yield the lines that say what is tested and what is not."""
+    for node in plan.nodes:
+        checks = [check for check in plan.checks.all if check.host == node.host]
+        yield f"Tested on {one_line(node.host)}: {len(checks)} checks"
+        for kind, count in Counter(check.kind for check in checks).items():
+            yield f"  {count} × {kind}: {_some({check.subject for check in checks if check.kind == kind})}"
+        if alike := [host for host, tested in plan.hosts.same_as.items() if tested == node.host]:
+            yield f"  hosts with the same variables: {_some(alike)}"
+    yield from _left_out(plan.checks)
+    if plan.hosts.untested:
+        yield "Hosts whose variables were validated, but not tested with packets:"
+    by_reason = defaultdict(list)
+    for host, reason in plan.hosts.untested.items():
+        by_reason[reason].append(one_line(host))
+    for reason, hosts in by_reason.items():
+        yield f"  {', '.join(hosts)}: {reason}"
+
+
+def failures(failed: Sequence[tuple[Check, str]]) -> Iterator[str]:
+    """Yield the lines that describe failed checks, each with what has happened."""
+    yield f"{len(failed)} checks failed, of {_some({check.subject for check, _result in failed})}"
+    for check, result in failed:
+        yield f"FAILED on {one_line(check.host)}: {one_line(check.name)}"
+        yield from failure_lines(check, result)
+
+
+def failure_lines(check: Check, result: str) -> list[str]:
+    """Return what a check has expected, and what has happened."""
+    request = check.request
+    if not request:
+        return [f"  {printable(result)}"]
+    expected = next((text for key, text in _FAILURES.items() if key in request), None) or (
+        f"replies from {_some(request['replies_from']) or 'a pod, but none is behind this address'}")
+    if "masqueraded" in request:
+        expected += f"; client address {'other than ' if request['masqueraded'] else ''}{request['source']}"
+    if "client_addresses" in request:
+        expected += f"; client address {request['client_addresses'][0]}"
+    return [f"  expected: {expected}", f"  got:      {result}"]
+
+
+def _left_out(checks: Checks) -> Iterator[str]:
+    if checks.left_out:
+        yield "Left out:"
+    for reason, names in sorted(checks.left_out.items()):
+        yield f"  {reason}: {_some(names)}"
+
+
+def _some(names: Iterable[str]) -> str:
+    return join_first(sorted(map(one_line, names)), _SHOWN)
