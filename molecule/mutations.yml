@@ -268,109 +268,109 @@
   old: "{address_set(ranges)} drop"
   new: "{address_set(ranges)} return"
 - what: Foreign rules in a chain with a jump are deleted
-  tests: tests/integration/write/test_foreign.py
+  tests: tests/integration/write/other_programs/test_foreign.py
   test: test_f020_f029_f041_foreign_rules_stay_after_apply_change_and_removal
   file: plugins/module_utils/netfilter/plan/jumps.py
   old: "return _STALE if target in ours else _FOREIGN"
   new: "return _STALE"
 - what: Foreign chains whose names begin with KUBE are removed
-  tests: tests/integration/write/test_foreign.py
+  tests: tests/integration/write/other_programs/test_foreign.py
   test: test_foreign_chains_whose_names_begin_with_kube_stay
   file: plugins/module_utils/kube_proxy/iptables/ownership.py
   old: "return name.startswith(chain_names.SERVICE_PREFIXES) or name in fixed"
   new: 'return name.startswith("KUBE") or name in fixed'
 - what: A failed run undoes only its last step
-  tests: tests/integration/write/test_failure.py
+  tests: tests/integration/write/reconcile/test_failure.py
   test: test_f024_f025_a_refused_table_undoes_the_tables_before_it
   file: plugins/module_utils/reconcile/failure.py
   old: "in reversed(applied):"
   new: "in applied[-1:]:"
 - what: A failed run is not undone after a bug
-  tests: tests/integration/write/test_failure.py
+  tests: tests/integration/write/reconcile/test_failure.py
   test: test_a_run_is_undone_after_a_bug_in_this_program
   file: plugins/module_utils/reconcile/failure.py
   old: "except BaseException as error:"
   new: "except KeyboardInterrupt as error:"
 - what: An undo does not restore the sets
-  tests: tests/integration/write/test_calico_failure.py
+  tests: tests/integration/write/calico/test_calico_failure.py
   test: test_failed_iptables_restore_also_undoes_the_sets
   file: plugins/module_utils/reconcile/iptables/apply.py
   old: "    _write_sets(state, sets, frozenset())\n"
   new: ""
 - what: A run does not notice that the kernel has other rules than planned
-  tests: tests/integration/write/test_failure.py
+  tests: tests/integration/write/reconcile/test_failure.py
   test: test_a_run_is_undone_if_the_verification_fails
   file: plugins/module_utils/reconcile/iptables/apply.py
   old: "    if differing:\n"
   new: "    if False:\n"
 - what: A run writes beside a running kube-proxy
-  tests: tests/integration/write/test_failure.py
+  tests: tests/integration/write/reconcile/test_failure.py
   test: test_a_run_beside_kube_proxy_needs_takeover
   file: plugins/module_utils/reconcile/reconcile.py
   old: "others = () if options.takeover else other_programs()"
   new: "others = ()"
 - what: Check mode writes
-  tests: tests/integration/write/test_states.py
+  tests: tests/integration/write/kube_nat_chains/test_states.py
   test: test_the_diff_shows_only_changed_rules_and_names_their_service
   file: plugins/module_utils/reconcile/reconcile.py
   old: "writes = changed and not options.check_mode"
   new: "writes = changed"
 - what: A module ignores the guard of another run
-  tests: tests/integration/change/test_guard.py
+  tests: tests/integration/change/guard/test_guard.py
   test: test_a_guard_refuses_all_other_runs
   file: plugins/module_utils/agent/commit_confirm/guard.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
 - what: A rollback restores nothing
-  tests: tests/integration/change/test_guard.py
+  tests: tests/integration/change/guard/test_guard.py
   test: test_a_confirmed_run_can_still_be_rolled_back
   file: plugins/module_utils/agent/commit_confirm/rollback.py
   old: "*guard.ROLLING_BACK)\n    restored = _restore(plan, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: A confirmation discards the snapshot
-  tests: tests/integration/change/test_guard.py
+  tests: tests/integration/change/guard/test_guard.py
   test: test_a_confirmed_run_can_still_be_rolled_back
   file: plugins/module_utils/agent/commit_confirm/confirm.py
   old: "state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)"
   new: "pass"
 - what: The playbook does not roll back after a failed probe
-  tests: tests/integration/change/test_fleet_apply.py
+  tests: tests/integration/change/window/test_fleet_apply.py
   test: test_a_failed_probe_rolls_the_node_back_and_stops_the_run
   file: playbooks/tasks/apply_node.yml
   old: "when: fleet_is_armed and not fleet_is_confirmed"
   new: "when: false"
 - what: The healer does not notice a flush
-  tests: tests/integration/write/test_heal.py
+  tests: tests/integration/write/healing/test_heal.py
   test: test_heal_restores_what_was_flushed_and_keeps_foreign_rules
   file: plugins/module_utils/agent/healing/heal.py
   old: "if _is_damaged(state_dir, configurations, log):"
   new: "if False:"
 - what: Flows to a removed endpoint stay
-  tests: tests/integration/write/test_flows.py
+  tests: tests/integration/write/kube_nat_chains/test_flows.py
   test: test_f077_only_flows_to_a_removed_pod_are_deleted
   file: plugins/module_utils/kube_proxy/stale_flows.py
   old: "if keep or old:"
   new: "if False:"
 - what: A shared chain is edited with the handles of a table that has been replaced
-  tests: tests/integration/write/test_shared_table.py
+  tests: tests/integration/write/calico/test_shared_table.py
   test: test_a_new_table_with_the_same_handles_loses_no_rule
   file: plugins/module_utils/reconcile/shared_table/apply.py
   old: "if _essence(plans, self._handles(parts)) != _essence(plans, handles):"
   new: "if False:"
 - what: The foreign rules of a shared chain are written again
-  tests: tests/integration/write/test_shared_table.py
+  tests: tests/integration/write/calico/test_shared_table.py
   test: test_foreign_content_keeps_its_handles_and_counters
   file: plugins/module_utils/netfilter/nftables/part_plan.py
   old: "kept = dict(zip(new, old))"
   new: "kept = {}"
 - what: A set or chain of a shared table is deleted although a foreign rule uses it
-  tests: tests/integration/write/test_shared_table.py
+  tests: tests/integration/write/calico/test_shared_table.py
   test: test_what_foreign_rules_refer_to_stays
   file: plugins/module_utils/netfilter/nftables/part_target.py
   old: "self._users(stale, with_owned=True).items()"
   new: "()"
 - what: A pinned run writes on a node whose changes differ from the plan
-  tests: tests/integration/change/test_protections.py
+  tests: tests/integration/change/window/test_protections.py
   test: test_the_role_writes_only_its_plan
   file: plugins/plugin_utils/change/write/decision.py
   old: "if problem := window.node_problem(modules.host, plan.results, modules):"
@@ -382,25 +382,25 @@
   old: "if group.is_among(name.codes) and ("
   new: "if ("
 - what: A null in place of an earlier value counts as no loss
-  tests: tests/integration/write/test_lost_values.py
+  tests: tests/integration/write/input/test_lost_values.py
   test: test_each_value_at_each_depth_can_be_lost
   file: plugins/module_utils/blanks.py
   old: "    if len(blanks[0].path) == depth:\n        return earlier, list(blanks)"
   new: "    if len(blanks[0].path) == depth:\n        return value, []"
 - what: A rollback after a refused run undoes the run before it
-  tests: tests/integration/change/test_failed_attempts.py
+  tests: tests/integration/change/window/test_failed_attempts.py
   test: test_only_the_id_undoes_the_run_before_a_refusal
   file: plugins/plugin_utils/change/write/runs.py
   old: "attempts[str(host)] = attempt"
   new: "pass"
 - what: The path of an expectation ends at its first node
-  tests: tests/integration/change/test_expectation_paths.py
+  tests: tests/integration/change/expectations/test_expectation_paths.py
   test: test_each_node_and_address_of_a_path_counts
   file: plugins/plugin_utils/change/judge/expected/paths.py
   old: "if handover is None:"
   new: "if True:"
 - what: An expectation shrinks with its Service
-  tests: tests/integration/change/test_expectation_paths.py
+  tests: tests/integration/change/expectations/test_expectation_paths.py
   test: test_a_break_is_what_was_met_and_the_run_ends
   file: plugins/module_utils/expectations/node_check.py
   old: "self._old = ConnectionFinder(old, self._view)"

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from fuzz.budget import LONG, SECONDS
 from hypothesis import HealthCheck, settings
-from support import preloading
+from support.harness import preloading
 
 pytest_plugins = ["tools.selection", "tools.cpu_times"]
 

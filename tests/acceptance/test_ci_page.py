@@ -15,11 +15,11 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 from live.binaries import binary
-from support.ci_jobs import FILES, PREVIEW_FILES, Job, commit, git
-from support.cluster_api import PATHS, TOKEN, tls_api_server
-from support.fleet import cluster
-from support.node import node
-from support.user_repository import TOP, write_files
+from support.fakes.cluster_api import PATHS, TOKEN, tls_api_server
+from support.harness.ci_jobs import FILES, PREVIEW_FILES, Job, commit, git
+from support.harness.fleet import cluster
+from support.harness.node import node
+from support.samples.user_repository import TOP, write_files
 
 SETUP = re.findall(r"(?ms)^```sh\n(.*?)^```$", (TOP / "docs/ci.md").read_text())[0]
 PASSWORDS = {"NODENET_TEST_VAULT_PASSWORD": "for the $tests", "NODENET_VAULT_PASSWORD": 'for "the" cluster'}

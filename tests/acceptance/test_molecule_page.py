@@ -13,8 +13,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
-from support.ci_jobs import Job
-from support.user_repository import TOP, Production, exported_items, write_files
+from support.harness.ci_jobs import Job
+from support.samples.user_repository import TOP, Production, exported_items, write_files
 
 PAGE = "".join((TOP / name).read_text() for name in ("docs/molecule.md", "docs/guide/molecule.md"))
 #: Prints the rules in the containers of the scenario.

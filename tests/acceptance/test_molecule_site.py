@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 import yaml
-from support.user_repository import write_files
+from support.samples.user_repository import write_files
 
 NUMBERS = range(1, 6)
 CLUSTER = [

@@ -26,9 +26,9 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from support.commits import export_collection
-from support.fleet import TOP, cluster
-from support.node import Node, node
+from support.harness.commits import export_collection
+from support.harness.fleet import TOP, cluster
+from support.harness.node import Node, node
 
 _HOSTS = ("node1", "node2", "node3")
 _SERVICES = 100

@@ -27,7 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from bench.clusters import cluster
-from support.node import Node, node
+from support.harness.node import Node, node
 
 #: Chains per restore. 0 stands for a single restore.
 _SIZES = {"nft": (100, 200, 300, 500, 1000, 2000, 0), "legacy": (300, 1000, 5000, 0)}

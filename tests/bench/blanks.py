@@ -21,8 +21,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, task_options
-from support.builders import endpoint_slice, service
-from support.node import node
+from support.harness.node import node
+from support.samples.builders import endpoint_slice, service
 
 _SIZES, _LARGEST_RATIO = (200, 2_000), 12
 

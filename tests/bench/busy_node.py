@@ -22,9 +22,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from bench.clusters import cluster
 from bench.kernel import run_module, with_changed_endpoint
-from support.audits import audit_request, pack, unpack
-from support.busy import busy
-from support.node import Node, node
+from support.drivers.audits import audit_request, pack, unpack
+from support.fakes.busy import busy
+from support.harness.node import Node, node
 
 _PER_SECOND = 50
 _ROW = "{:>8}  {:<9} {:<21} {:>8} {:>8} {:>6}"

@@ -4,7 +4,7 @@
 """Count failed connections during large changes: ``python tests/bench/connections.py [SERVICES]`` (as root).
 
 A client continuously opens connections to one service. Meanwhile, all other services are added, get new endpoints, and
-are removed. ``tests/integration/write/test_no_gap.py`` does the same with fewer services.
+are removed. ``tests/integration/write/kube_nat_chains/test_no_gap.py`` does the same with fewer services.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ _HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(_HERE.parent))
 
 from bench.clusters import cluster
-from support.builders import endpoint_slice, service
-from support.node import node
-from support.pod_network import PodNetwork
-from support.traffic import ContinuousClient, run_server
+from support.harness.node import node
+from support.networks.pod_network import PodNetwork
+from support.packets.traffic import ContinuousClient, run_server
+from support.samples.builders import endpoint_slice, service
 
 _ADDRESS = "10.200.0.10"
 _ROW = "{:<7} {:>8}  {:<13} {:>7} {:>11} {:>6} {:>14}"

@@ -35,9 +35,9 @@ from lab import objects, readme
 from lab.cluster import Lab
 from lab.controller import HOME
 from lab.network import NUMBERS, node_address
-from support.builders import service
-from support.commits import export_collection
-from support.waiting import wait_until
+from support.harness.commits import export_collection
+from support.harness.waiting import wait_until
+from support.samples.builders import service
 
 _CHANGES_PER_SECOND = 2
 _ROW = "{:<14} {:<9} {:>6} {:>9} {:>6} {:>6} {:>8} {:>6} {:>8} {:>6} {:>5}  {}"

@@ -24,9 +24,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from support.commits import export_collection
-from support.fleet import Fleet, cluster
-from support.node import node
+from support.harness.commits import export_collection
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
 
 _HOSTS = ("node1", "node2", "node3")
 #: The arguments of each run, and the run with which it is compared.

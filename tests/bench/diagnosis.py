@@ -29,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from bench.clusters import cluster
-from support.node import node
+from support.harness.node import node
 
 _ROW = "{:<9} {:<7} {:>10} {:>10} {:>6} {:>10} {:>6} {:>5}"
 _PODS = 110

@@ -14,7 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import MOST_STEPS
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget
-from support.policy_nodes import CHANGES, changed_node
+from support.samples.policy_nodes import CHANGES, changed_node
 
 #: Pods, policies and services besides those of the recorded node.
 _SIZES = ((0, 0, 1), (110, 50, 1), (250, 250, 1), (110, 50, 150))

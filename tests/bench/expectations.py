@@ -18,9 +18,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.window_review import PYTHON, run
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.fleet import Fleet
-from support.node import node
+from support.harness.fleet import Fleet
+from support.harness.node import node
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 ENTRIES = [{"from": "pods", "to": "outside"}, {"from": "pods", "to": "192.0.2.11:6443"},
            *({"from": source, "to": f"default/web{index}"}

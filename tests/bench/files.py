@@ -43,9 +43,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
 from clusters import cluster
-from support.audits import alarms, audit_request
-from support.builders import render
-from support.saved_forms import pack_files
+from support.drivers.audits import alarms, audit_request
+from support.generators.saved_forms import pack_files
+from support.samples.builders import render
 
 _HOOKS = {"filter": "INPUT FORWARD OUTPUT", "nat": "PREROUTING INPUT OUTPUT POSTROUTING", "mangle": ""}
 _WORK = {

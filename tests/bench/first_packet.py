@@ -29,11 +29,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from bench.clusters import cluster
 from live.binaries import KUBERNETES
 from live.kube_proxy import NFTABLES, Proxy, start_kube_proxy
-from support.agent import Agent
-from support.builders import Object, endpoint_slice, service
-from support.cluster_api import cluster_api
-from support.follower import follower, write_options
-from support.node import enter_namespace, node
+from support.fakes.cluster_api import cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import follower, write_options
+from support.harness.node import enter_namespace, node
+from support.samples.builders import Object, endpoint_slice, service
 
 _ENDPOINTS = 5
 _PODS = "10.128.0.0/9"

@@ -21,7 +21,7 @@ _HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(_HERE.parent))
 
 from bench.clusters import cluster
-from support.fleet import Fleet, make_nodes
+from support.harness.fleet import Fleet, make_nodes
 
 _ENDPOINTS = 5
 _ROW = "{:<22} {:>7} {:>9} {:>7} {:>10} {:>7}"

@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 _HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(_HERE.parent))
 
-from support.node import Node, node
+from support.harness.node import Node, node
 
 #: How often each run is repeated (odd). The median counts.
 _ROUNDS = 15

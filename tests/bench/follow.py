@@ -26,10 +26,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import chain_lines, parse
 from bench.clusters import cluster
 from bench.kernel import time_restore, time_save
-from support.agent import Agent
-from support.cluster_api import ClusterApi, cluster_api
-from support.follower import Follower, follower, write_options
-from support.node import Node, node
+from support.fakes.cluster_api import ClusterApi, cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import Follower, follower, write_options
+from support.harness.node import Node, node
 
 _ENDPOINTS = 5
 _CHANGES = 5

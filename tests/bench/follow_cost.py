@@ -35,9 +35,9 @@ from bench.loaded_node import UDP_SERVICES, ApiRelay, ConfinedAgent, NodeLoad, m
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
 from live.binaries import KUBERNETES
 from live.kube_proxy import NFTABLES, Proxy, start_kube_proxy
-from support.builders import Object
-from support.follower import follower, write_options
-from support.node import Node, enter_namespace, node
+from support.harness.follower import follower, write_options
+from support.harness.node import Node, enter_namespace, node
+from support.samples.builders import Object
 
 _PODS = "10.128.0.0/9"
 #: The number of the measured Service, and its frontend.

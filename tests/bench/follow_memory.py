@@ -21,10 +21,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from bench.loaded_node import ADDRESS, mixed_cluster
-from support.agent import Agent
-from support.cluster_api import cluster_api
-from support.follower import Follower, apply_cluster, follower, write_options
-from support.node import node
+from support.fakes.cluster_api import cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import Follower, apply_cluster, follower, write_options
+from support.harness.node import node
 
 _REPORT_SECONDS = 300
 

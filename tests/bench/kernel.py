@@ -33,8 +33,8 @@ sys.path.insert(0, str(_HERE.parent))
 
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE_SUFFIX
 from bench.clusters import cluster
-from support.commits import export_collection
-from support.node import Node, node
+from support.harness.commits import export_collection
+from support.harness.node import Node, node
 
 #: Clusters with more services than this have one endpoint per service, otherwise five.
 _MANY_SERVICES = 10_000

@@ -14,8 +14,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-from support.guarded import OLD
-from support.node import node
+from support.harness.node import node
+from support.samples.guarded import OLD
 from unit.plugin_utils.cluster import test_overlaps
 
 

@@ -16,12 +16,12 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
 from bench.clusters import cluster
-from support.agent import Agent
-from support.builders import Object
-from support.cluster_api import HOST, PORT
-from support.follower import ask
-from support.node import Node
-from support.programs import process
+from support.fakes.cluster_api import HOST, PORT
+from support.fakes.programs import process
+from support.harness.agent import Agent
+from support.harness.follower import ask
+from support.harness.node import Node
+from support.samples.builders import Object
 
 ADDRESS = "192.0.2.11"
 _PODS, _FLOWS, _HEALTH_PORTS = 110, 10_000, range(32000, 32010)

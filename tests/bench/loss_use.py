@@ -22,8 +22,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.outlook import outlook
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import validated_run
-from support.builders import endpoint_slice, service
-from support.node import enter_namespace, node
+from support.harness.node import enter_namespace, node
+from support.samples.builders import endpoint_slice, service
 
 
 def listing_seconds():

@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from bench.clusters import cluster
 from bench.kernel import Objects, forget_results, run_module, with_changed_endpoint
-from support.node import Node, node
+from support.harness.node import Node, node
 
 #: How often each run is repeated (odd). The median counts.
 _ROUNDS = 3

@@ -12,7 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from support.node import node
+from support.harness.node import node
 
 _SIZES = (1_000, 10_000)
 

@@ -29,8 +29,8 @@ import yaml
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.clusters import cluster
-from support.node import node
-from support.playbooks import write_inventory
+from support.harness.node import node
+from support.harness.playbooks import write_inventory
 
 _MOST = 1.5
 _CHANGED = "svc-5"

@@ -23,9 +23,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import resource
 
 from bench.diagnosis import add_pod_network
-from support.builders import kubernetes_node
-from support.fleet import Fleet, cluster
-from support.node import node
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
+from support.samples.builders import kubernetes_node
 
 _ROW = "{:>6} {:<8} {:>8} {:>8} {:>13} {:>7} {:>12}"
 _PING = [{"hosts": "all", "gather_facts": False, "become": True, "tasks": [{"ansible.builtin.ping": None}]}]

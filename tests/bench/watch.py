@@ -22,9 +22,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeRequest, WatchOrder
-from support.playbooks import write_inventory
-from support.probes import run_request
-from support.tunnel_cluster import HOST_GW, tunnel_cluster
+from support.drivers.probes import run_request
+from support.harness.playbooks import write_inventory
+from support.networks.tunnel_cluster import HOST_GW, tunnel_cluster
 
 _PER_SECOND, _SECONDS, _PREFIX = 50_000, 10, 0x12345600
 

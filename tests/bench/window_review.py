@@ -23,9 +23,9 @@ from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.fleet import Fleet
-from support.node import node
+from support.harness.fleet import Fleet
+from support.harness.node import node
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 POOLS = [{"cidr": "10.244.0.0/16", "masquerade": True}, {"cidr": "fd00:244::/32", "masquerade": True}]
 BEFORE = {

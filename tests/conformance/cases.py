@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_NAME_LABEL, PROXY_VERSIONS
-from support.builders import NEWEST, VERSIONS
+from support.samples.builders import NEWEST, VERSIONS
 
 _FAMILIES = {"ipv4": "v4", "ipv6": "v6"}
 

@@ -13,9 +13,9 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
-from support.calico_clusters import STATES, assemble, truth_of, warnings_of
-from support.explain import explain
-from support.playbooks import run_playbook
+from support.drivers.explain import explain
+from support.harness.playbooks import run_playbook
+from support.samples.calico_clusters import STATES, assemble, truth_of, warnings_of
 
 #: What the words of ``verify``, or those of ``explain`` about a failed probe, must all contain.
 CAUSES = {

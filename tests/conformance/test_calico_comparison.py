@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 import pytest
-from support.calico_audits import audit_files
-from support.calico_clusters import NODES, assemble
+from support.drivers.calico_audits import audit_files
+from support.samples.calico_clusters import NODES, assemble
 
 pytestmark = pytest.mark.sampled(every=3)
 

@@ -11,9 +11,9 @@ import re
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import audit_node
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState, find_node_files
-from support.calico_audits import CALICO_MODULES, audit_files, findings_in, request_for
-from support.calico_clusters import NODES, assemble
-from support.explain import explain
+from support.drivers.calico_audits import CALICO_MODULES, audit_files, findings_in, request_for
+from support.drivers.explain import explain
+from support.samples.calico_clusters import NODES, assemble
 
 pytestmark = pytest.mark.sampled(every=8)
 

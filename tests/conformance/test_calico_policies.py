@@ -14,9 +14,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import dns_policies
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.peers import labels_of, peers_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from support.calico_audits import audit_files
-from support.calico_clusters import assemble
-from support.explain import explain
+from support.drivers.calico_audits import audit_files
+from support.drivers.explain import explain
+from support.samples.calico_clusters import assemble
 
 pytestmark = pytest.mark.sampled(every=5)
 

@@ -9,7 +9,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import DNS, Connection, Expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.prediction import Predictor
-from support.calico_clusters import assemble, truth_of
+from support.samples.calico_clusters import assemble, truth_of
 
 
 @pytest.mark.slow

@@ -10,10 +10,10 @@ import json
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from conformance.test_ipvs import WEB, Saved
-from support.audits import alarms
-from support.calico_audits import audit_files
-from support.calico_clusters import assemble
-from support.explain import codes_of, explain
+from support.drivers.audits import alarms
+from support.drivers.calico_audits import audit_files
+from support.drivers.explain import codes_of, explain
+from support.samples.calico_clusters import assemble
 
 INTERNET = "198.51.100.10:443"
 

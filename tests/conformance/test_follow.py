@@ -14,10 +14,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from conformance.cases import Case, all_cases
 from conformance.saved_rules import sorted_rules
 from conformance.test_kernel import module_arguments
-from support.agent import Agent
-from support.cluster_api import cluster_api
-from support.follower import follower, write_options
-from support.node import node
+from support.fakes.cluster_api import cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import follower, write_options
+from support.harness.node import node
 
 
 def _parameters() -> list[Any]:

@@ -16,11 +16,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.kubeconfig import KubeContext
 from conformance.cases import Case, ipvs_recordings
-from support.audits import alarms, audit_request, audit_saved, changes_between, late_changes_explain, with_changes
-from support.cluster_api import TOKEN, tls_api_server
-from support.gates import proxy_config
-from support.playbooks import run_playbook
-from support.saved_forms import pack_files
+from support.drivers.audits import (
+    alarms,
+    audit_request,
+    audit_saved,
+    changes_between,
+    late_changes_explain,
+    with_changes,
+)
+from support.fakes.cluster_api import TOKEN, tls_api_server
+from support.generators.saved_forms import pack_files
+from support.harness.playbooks import run_playbook
+from support.samples.gates import proxy_config
 
 WEB = "default/web:p80"
 

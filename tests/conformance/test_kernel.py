@@ -18,7 +18,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from conformance.cases import Case, all_cases, shared_folder
 from conformance.saved_rules import kube_lines, sorted_rules
-from support.node import Node, node
+from support.harness.node import Node, node
 
 #: After the change, two slices contradict each other about an endpoint. By chance, kube-proxy chose the other one than
 #: the collection does when it writes rules.

@@ -11,7 +11,7 @@ import re
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import audit_node, pack
 from conformance.cases import NFT_VERSION, all_cases, local_addresses
-from support.audits import audit_request, changes_between, late_changes_explain, with_changes
+from support.drivers.audits import audit_request, changes_between, late_changes_explain, with_changes
 
 #: These are like other cases, and take long.
 _SKIPPED = ("r013", "r015", "t02-shrinks-below-1000")

@@ -14,14 +14,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from conformance.cases import all_cases
 from conformance.test_ipvs import Saved
-from support.audits import alarms, audit_saved
-from support.builders import service
-from support.calico_audits import CALICO_MODULES, audit_files
-from support.calico_clusters import assemble
-from support.debian_tools import nft_of_image
-from support.explain import explain
-from support.node import node
-from support.programs import kube_proxy
+from support.drivers.audits import alarms, audit_saved
+from support.drivers.calico_audits import CALICO_MODULES, audit_files
+from support.drivers.explain import explain
+from support.fakes.programs import kube_proxy
+from support.harness.debian_tools import nft_of_image
+from support.harness.node import node
+from support.samples.builders import service
+from support.samples.calico_clusters import assemble
 
 DRIFT = {"missing", "changed", "left-over", "stale"}
 CASE = next(case for case in all_cases() if case.name == "s11-dual-stack")

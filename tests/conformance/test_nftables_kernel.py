@@ -21,8 +21,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from conformance.cases import NFT_VERSION, Case, all_cases
 from conformance.saved_rules import used_objects
 from conformance.test_kernel import module_arguments
-from support.debian_tools import nft_of_image
-from support.node import Node, node
+from support.harness.debian_tools import nft_of_image
+from support.harness.node import Node, node
 
 _CASES = [pytest.param(case, id=case.name) for case in all_cases() if case.nft_table("ipv4").exists()]
 #: After the change of r017, two slices contradict each other about an endpoint. By chance, kube-proxy chose the other

@@ -13,9 +13,9 @@ import subprocess
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
-from support.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
-from support.explain import explain
-from support.network_audits import alarms_of, audit_states
+from support.drivers.explain import explain
+from support.drivers.network_audits import alarms_of, audit_states
+from support.samples.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
 
 HEALTHY = [state for state in STATES if truth_of(state)["cause"].startswith("No outage")]
 OPTIONAL = ("sysctl", "ip-link.json", "ip-rule.json", "ip-neigh.json", "bridge-fdb.json", "ip-addr*", "ipset-save",

@@ -10,10 +10,10 @@ import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from support.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
-from support.explain import explain
-from support.network_audits import alarms_of, audit_states
-from support.tunnel_cluster import calico_object
+from support.drivers.explain import explain
+from support.drivers.network_audits import alarms_of, audit_states
+from support.networks.tunnel_cluster import calico_object
+from support.samples.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
 
 #: By state: the node, the code, and what the evidence says.
 OUTAGES = {

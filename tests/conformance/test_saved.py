@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from conformance.cases import Case, all_cases
-from support.node import Node, node
+from support.harness.node import Node, node
 
 # test_kernel.py audits the same recordings after loading them.
 pytestmark = pytest.mark.slow

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from hypothesis import strategies as st
-from support.builders import endpoint, endpoint_slice, service
+from support.samples.builders import endpoint, endpoint_slice, service
 
 Object = dict[str, Any]
 

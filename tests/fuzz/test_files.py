@@ -24,7 +24,7 @@ from fuzz.hostile import damaged, expanded, mutated, texts, values
 from fuzz.runs import MODULES, Output, Rejected, module_params, result_of, rule_counts, run
 from hypothesis import given
 from hypothesis import strategies as st
-from support.builders import VERSIONS
+from support.samples.builders import VERSIONS
 
 FILE_MODULES = {
     "kube_nat_chains": {"node_name": clusters.NODE, "allow_empty": True},

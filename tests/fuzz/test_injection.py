@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 import yaml
 from fuzz import clusters
-from support.cluster_api import TOKEN, api_server
-from support.node import Node, node
-from support.playbooks import PlaybookRun, run_plays
+from support.fakes.cluster_api import TOKEN, api_server
+from support.harness.node import Node, node
+from support.harness.playbooks import PlaybookRun, run_plays
 
 KUBE, SNAPSHOT = "metal.nodenet.kube_nat_chains", "metal.nodenet.cluster_snapshot"
 

@@ -16,7 +16,7 @@ from fuzz.requested import Requested, network_of, networks_named, requested
 from fuzz.runs import MODULES, Output, Rejected, module_params, rule_counts, run
 from hypothesis import given
 from hypothesis import strategies as st
-from support.builders import VERSIONS
+from support.samples.builders import VERSIONS
 
 Objects = list[Any]
 

@@ -17,8 +17,8 @@ from fuzz.runs import Output, module_params
 from fuzz.test_objects import from_file, kube
 from hypothesis import given
 from hypothesis import strategies as st
-from support.builders import VERSIONS
-from support.node import LOCK, Node, node
+from support.harness.node import LOCK, Node, node
+from support.samples.builders import VERSIONS
 
 
 @pytest.fixture(scope="module", params=["nft", "legacy"])

@@ -21,8 +21,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sourc
 from fuzz.budget import counted, fuzzed
 from hypothesis import given
 from hypothesis import strategies as st
-from support.builders import service
-from support.saved_forms import EDITS, ENCODINGS, PACKINGS, SURROUNDINGS, pack_files
+from support.generators.saved_forms import EDITS, ENCODINGS, PACKINGS, SURROUNDINGS, pack_files
+from support.samples.builders import service
 
 TESTS = Path(__file__).parents[1]
 LISTINGS = st.sampled_from(sorted(TESTS.glob("conformance/cases/s*/*.nft.v?"))).map(Path.read_text)

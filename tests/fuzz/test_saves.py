@@ -58,8 +58,8 @@ from fuzz.restore import parse_ipset_input
 from fuzz.runs import Rejected, result_of
 from hypothesis import given
 from hypothesis import strategies as st
-from support.felix_iptables import floating_ips, masquerade, service_loops
-from support.kernel_model import save_text
+from support.fakes.kernel_model import save_text
+from support.samples.felix_iptables import floating_ips, masquerade, service_loops
 
 BUILT_IN = {"nat": ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"), "filter": ("INPUT", "FORWARD", "OUTPUT"),
             "mangle": ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")}

@@ -11,12 +11,12 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from support.agent import Agent
-from support.kernel_trace import Tracer
-from support.node import Node, node
-from support.random_rules import INTERFACES
-from support.shims import Shims
-from support.tunnel_cluster import TunnelCluster
+from support.fakes.shims import Shims
+from support.generators.random_rules import INTERFACES
+from support.harness.agent import Agent
+from support.harness.node import Node, node
+from support.networks.tunnel_cluster import TunnelCluster
+from support.packets.kernel_trace import Tracer
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -19,9 +19,9 @@ from lab.machine import Machine, boot
 from lab.network import NUMBERS, create_network, node_address
 from lab.nodes import add_kubelet_chains, set_up_node
 from lab.proxy import KubeProxy
-from support.playbooks import PlaybookRun
-from support.traffic import replying_server, run_server
-from support.waiting import wait_until
+from support.harness.playbooks import PlaybookRun
+from support.harness.waiting import wait_until
+from support.packets.traffic import replying_server, run_server
 
 _MODES = {"node1": "nft", "node2": "legacy", "node3": "nftables"}
 

@@ -12,8 +12,8 @@ from lab.machine import SHARED, Machine
 from lab.network import CONTROLLER_ADDRESS
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
 from live.binaries import KUBERNETES, binary
-from support.cluster_api import HOST
-from support.waiting import wait_until
+from support.fakes.cluster_api import HOST
+from support.harness.waiting import wait_until
 
 _PKI = "/etc/kubernetes/pki"
 _ADMIN = "/etc/kubernetes/admin.conf"

@@ -16,7 +16,7 @@ from typing import Any
 from lab import readme
 from lab.machine import SHARED, SYSTEM_PATH, Machine
 from live.binaries import binary
-from support.playbooks import PlaybookRun
+from support.harness.playbooks import PlaybookRun
 
 HOME = SHARED / "home"
 

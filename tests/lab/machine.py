@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from support.node import Node
+from support.harness.node import Node
 
 #: Each machine sees the directory of the lab under this path.
 SHARED = Path("/run/lab")

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import ExitStack
 
-from support.node import Node, node
+from support.harness.node import Node, node
 
 NUMBERS = (1, 2, 3)
 CONTROLLER_ADDRESS = "192.0.2.1"

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 
 from lab.network import NUMBERS, node_address, server_address
 from live.binaries import KUBERNETES
-from support.builders import Object, endpoint, endpoint_slice, kubernetes_node, service
+from support.samples.builders import Object, endpoint, endpoint_slice, kubernetes_node, service
 
 SERVER_PORT = 8080
 SERVERS = tuple(map(server_address, NUMBERS))

@@ -14,7 +14,7 @@ from lab.machine import SHARED, SYSTEM_PATH, Machine
 from live.api_server import ClusterAdmin
 from live.binaries import KUBERNETES, binary
 from live.kube_proxy import NFTABLES, backend_tools
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 _API = "/api/v1/namespaces/kube-system"
 _ACCOUNT = "/run/secrets/kubernetes.io/serviceaccount"

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 import pytest
 from lab.objects import SERVERS
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 AUDITS = int(os.environ.get("NODENET_AUDITS", "2"))
 NODES = ["node1", "node2", "node3"]

@@ -9,7 +9,7 @@ import json
 
 import pytest
 from lab.objects import SERVERS
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 pytestmark = pytest.mark.spoils_lab
 

@@ -27,12 +27,12 @@ from lab.network import NUMBERS, node_address
 from lab.objects import SERVERS, endpoints
 from live.binaries import KUBERNETES
 from live.kube_proxy import NFTABLES, Proxy
-from support.agent import Agent
-from support.balancer import balancer
-from support.builders import service
-from support.cluster_api import HOST, PORT, TOKEN
-from support.follower import follower, write_options
-from support.node import Node, node
+from support.fakes.balancer import balancer
+from support.fakes.cluster_api import HOST, PORT, TOKEN
+from support.harness.agent import Agent
+from support.harness.follower import follower, write_options
+from support.harness.node import Node, node
+from support.samples.builders import service
 
 pytestmark = pytest.mark.spoils_lab
 

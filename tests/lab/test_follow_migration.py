@@ -19,11 +19,11 @@ from lab import readme
 from lab.cluster import Lab
 from lab.control_plane import install_kube_proxy
 from lab.network import NUMBERS, node_address
-from support.follower import ask
-from support.node import Node
-from support.playbooks import PlaybookRun
-from support.traffic import ContinuousClient
-from support.waiting import wait_until
+from support.harness.follower import ask
+from support.harness.node import Node
+from support.harness.playbooks import PlaybookRun
+from support.harness.waiting import wait_until
+from support.packets.traffic import ContinuousClient
 
 pytestmark = pytest.mark.spoils_lab
 

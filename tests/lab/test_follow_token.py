@@ -11,7 +11,7 @@ import time
 import pytest
 from lab import readme
 from lab.cluster import Lab
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 pytestmark = pytest.mark.spoils_lab
 

@@ -13,8 +13,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from live.binaries import binary
-from support.cluster_api import TOKEN, api_server
-from support.saved_forms import pack_files
+from support.fakes.cluster_api import TOKEN, api_server
+from support.generators.saved_forms import pack_files
 
 HEADERS = ("Host", "Authorization", "Impersonate-User", "Impersonate-Group", "Proxy-Authorization")
 LOGIN = {"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCredential", "status": {"token": TOKEN}}

@@ -11,7 +11,7 @@ import pytest
 import yaml
 from lab import readme
 from lab.controller import HOME
-from support.playbooks import PlaybookRun
+from support.harness.playbooks import PlaybookRun
 
 pytestmark = pytest.mark.spoils_lab
 

@@ -16,9 +16,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.manifests import LABEL
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.variables import DEFAULT_IMAGE
 from lab import readme
-from support.balancer import balancer
-from support.short_certificate import kubeconfig_user
-from support.waiting import wait_until
+from support.fakes.balancer import balancer
+from support.fakes.short_certificate import kubeconfig_user
+from support.harness.waiting import wait_until
 
 PYTHON = Path("/usr/bin/python3").resolve()
 PYTHON_PATHS = (f"/usr/lib/{PYTHON.name}", "/etc/protocols", "/etc/services")

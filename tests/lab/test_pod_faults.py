@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 #: The code for each Service of :func:`faults`, and what verify and explain must say about it.
 FAULTS = {

@@ -10,7 +10,7 @@ import re
 
 from lab.cluster import Lab
 from lab.controller import HOME
-from support.builders import sep_chain
+from support.samples.builders import sep_chain
 
 
 def test_the_controller_has_only_the_installed_collection(lab: Lab) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import time
 
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 #: One update follows the other, so that they last as long as the audit on a machine of any speed.
 UPDATES = "while kubectl rollout restart deployment/web && kubectl rollout status deployment/web; do :; done"

@@ -14,10 +14,10 @@ from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 
 from live.binaries import binary
-from support.cluster_api import HOST, PATHS, PORT, TOKEN, Key, Object, create_certificates
-from support.node import Node, enter_namespace
-from support.programs import process
-from support.waiting import wait_until
+from support.fakes.cluster_api import HOST, PATHS, PORT, TOKEN, Key, Object, create_certificates
+from support.fakes.programs import process
+from support.harness.node import Node, enter_namespace
+from support.harness.waiting import wait_until
 
 _ETCD_PORT = 2379
 #: The servers also end if the tests are killed.

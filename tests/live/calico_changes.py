@@ -10,9 +10,9 @@ import random
 from typing import Any
 
 from live.changes import NODE
-from support.builders import kubernetes_node
-from support.cluster_api import Cluster, Object
-from support.node import Node
+from support.fakes.cluster_api import Cluster, Object
+from support.harness.node import Node
+from support.samples.builders import kubernetes_node
 
 #: Felix reads no objects without a valid UID.
 _UID = "00000000-0000-4000-8000-000000000000"

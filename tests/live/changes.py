@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import random
 
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.cluster_api import Cluster, Object
+from support.fakes.cluster_api import Cluster, Object
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 #: The node whose rules are tested, and the beginnings of the addresses of pods.
 NODE = "node-1"

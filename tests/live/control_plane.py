@@ -18,10 +18,10 @@ from pathlib import Path
 import yaml
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
 from live.binaries import binary
-from support.cluster_api import Object
-from support.node import Node, node
-from support.programs import process
-from support.user_repository import write_files
+from support.fakes.cluster_api import Object
+from support.fakes.programs import process
+from support.harness.node import Node, node
+from support.samples.user_repository import write_files
 
 TOOLS = ("kubectl", "server-side", "helm")
 NODES = ("node1", "node2", "node3")

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from live.binaries import FELIX, binary
-from support.node import Node
-from support.programs import process
+from support.fakes.programs import process
+from support.harness.node import Node
 
 _SECONDS = 60
 _HAS_SYNCED = r"""exec 3<>/dev/tcp/127.0.0.1/9091 && printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3 &&

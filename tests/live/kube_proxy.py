@@ -17,9 +17,9 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from live.binaries import KUBERNETES, binary
-from support.node import Node
-from support.programs import process
-from support.random_states import Case
+from support.fakes.programs import process
+from support.generators.random_states import Case
+from support.harness.node import Node
 
 NFTABLES = "nftables"
 _SECONDS = 240

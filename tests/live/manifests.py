@@ -9,7 +9,7 @@ import copy
 import random
 from typing import Any
 
-from support.cluster_api import Object
+from support.fakes.cluster_api import Object
 
 ZONES = {"node-1": "a", "node-2": "b", "node-3": "a"}
 APPS = ("shop", "next", "mixed")

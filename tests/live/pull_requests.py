@@ -13,7 +13,7 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from support.cluster_api import Object
+from support.fakes.cluster_api import Object
 
 _FAMILIES = [{}, {"ipFamilies": ["IPv6"]}, {"ipFamilyPolicy": "PreferDualStack"},
              {"ipFamilyPolicy": "RequireDualStack", "ipFamilies": ["IPv6", "IPv4"]}]

@@ -25,12 +25,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.transport import connected
 from live.api_server import etcd, kube_apiserver
 from live.binaries import binary
-from support.balancer import balancer
-from support.builders import service
-from support.cluster_api import HOST, PORT, TOKEN
-from support.node import enter_namespace, node
-from support.short_certificate import kubeconfig_user
-from support.waiting import wait_until
+from support.fakes.balancer import balancer
+from support.fakes.cluster_api import HOST, PORT, TOKEN
+from support.fakes.short_certificate import kubeconfig_user
+from support.harness.node import enter_namespace, node
+from support.harness.waiting import wait_until
+from support.samples.builders import service
 
 LOCAL, REMOTE, DEAD = f"https://{HOST}:{PORT}", f"https://192.0.2.11:{PORT}", f"https://{HOST}:9"
 PROXY = f"{HOST}:3128"

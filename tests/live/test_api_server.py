@@ -22,11 +22,11 @@ from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
-from support.agent import Agent
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.follower import apply_cluster, follower, write_options
-from support.node import Node, node
-from support.playbooks import PlaybookRun
+from support.harness.agent import Agent
+from support.harness.follower import apply_cluster, follower, write_options
+from support.harness.node import Node, node
+from support.harness.playbooks import PlaybookRun
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 _TOP = Path(__file__).parents[2]
 #: More than one page of a list.

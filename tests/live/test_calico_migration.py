@@ -16,12 +16,12 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from live.api_server import etcd, kube_apiserver
-from support.agent import Agent
-from support.builders import kubernetes_node
-from support.calico_groups import NEW, OLD, PLURALS, information, pool, pools_in
-from support.follower import follower, write_options
-from support.node import enter_namespace, node
-from support.waiting import wait_until
+from support.harness.agent import Agent
+from support.harness.follower import follower, write_options
+from support.harness.node import enter_namespace, node
+from support.harness.waiting import wait_until
+from support.samples.builders import kubernetes_node
+from support.samples.calico_groups import NEW, OLD, PLURALS, information, pool, pools_in
 
 _TOP = Path(__file__).parents[2]
 _KINDS = ["IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation"]

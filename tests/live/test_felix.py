@@ -22,9 +22,9 @@ from live.binaries import FELIX, given_binaries
 from live.calico_changes import calico_node, calico_object, random_calico_change
 from live.changes import NODE
 from live.felix import felix
-from support.calico import everything, run
-from support.cluster_api import ClusterApi, cluster_api
-from support.node import Node, node
+from support.drivers.calico import everything, run
+from support.fakes.cluster_api import ClusterApi, cluster_api
+from support.harness.node import Node, node
 
 _CHANGES = 50
 _SECONDS = 60

@@ -21,11 +21,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from conformance.saved_rules import sorted_rules, used_objects
 from live.changes import NODE, NODE_ADDRESSES, POD_CIDRS, own_node, random_change
 from live.kube_proxy import ALL_PROXIES, NFTABLES, Proxy, kube_proxy
-from support.agent import Agent
-from support.builders import endpoint_slice, service
-from support.cluster_api import ClusterApi, cluster_api
-from support.follower import follower, write_options
-from support.node import Node, Result, node
+from support.fakes.cluster_api import ClusterApi, cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import follower, write_options
+from support.harness.node import Node, Result, node
+from support.samples.builders import endpoint_slice, service
 
 _CHANGES = 500
 

@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 from live.api_server import ClusterAdmin, etcd, kube_apiserver
 from live.changes import NODE
-from support.agent import Agent
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.follower import apply_cluster, follower, write_options
-from support.node import node
+from support.harness.agent import Agent
+from support.harness.follower import apply_cluster, follower, write_options
+from support.harness.node import node
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 _CHANGES = 10
 

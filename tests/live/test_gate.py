@@ -21,9 +21,9 @@ import pytest
 import yaml
 from live.control_plane import NODES, TOOLS, control_plane
 from live.pull_requests import PullRequest
-from support.cluster_api import Object
-from support.playbooks import PlaybookRun, run_playbook
-from support.user_repository import write_files
+from support.fakes.cluster_api import Object
+from support.harness.playbooks import PlaybookRun, run_playbook
+from support.samples.user_repository import write_files
 
 _PULLS = [PullRequest(number, os.environ.get("NODENET_PREVIEW_SEED") or "") for number in range(50)]
 

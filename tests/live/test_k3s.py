@@ -9,11 +9,11 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process
 from live import kube_proxy as proxies
 from live.binaries import KUBERNETES, binary
-from support.audits import alarms, audit_live
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.cluster_api import cluster_api
-from support.node import node
-from support.waiting import wait_until
+from support.drivers.audits import alarms, audit_live
+from support.fakes.cluster_api import cluster_api
+from support.harness.node import node
+from support.harness.waiting import wait_until
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 ITEMS = [kubernetes_node("node1", None, [{"type": "InternalIP", "address": "192.0.2.11"}]), service(),
          endpoint_slice("10.244.1.5")]

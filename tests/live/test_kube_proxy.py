@@ -21,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from conformance.cases import Case, all_cases
 from live.kube_proxy import NFTABLES, PROXIES, Proxy, configuration_of, kube_proxy
-from support.cluster_api import cluster_api
-from support.gates import GATE_CASES, NODE
-from support.node import Node, Result, node
+from support.fakes.cluster_api import cluster_api
+from support.harness.node import Node, Result, node
+from support.samples.gates import GATE_CASES, NODE
 
 _CONVERGE_SECONDS = 30
 _comment = re.compile(r"^#.*\n", re.MULTILINE)

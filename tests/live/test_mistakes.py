@@ -13,8 +13,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
-from support.builders import endpoint, endpoint_slice, service
-from support.user_repository import write_files
+from support.samples.builders import endpoint, endpoint_slice, service
+from support.samples.user_repository import write_files
 
 POOLS = [{"cidr": "10.244.0.0/16", "masquerade": True}, {"cidr": "fd00:244::/32", "masquerade": True}]
 MAIL = {"external": "203.0.113.70", "internal": "10.244.1.25"}

@@ -12,12 +12,20 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, nftables_readiness
 from live.binaries import KUBERNETES
 from live.kube_proxy import Proxy, start_kube_proxy
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.calico import MASQ, MODULES, changed
-from support.cluster_api import cluster_api
-from support.debian_tools import NEWER, OF_IMAGE, as_earlier_release, crashes_old_nft, environment, ruleset, tool
-from support.node import node
-from support.waiting import wait_until
+from support.drivers.calico import MASQ, MODULES, changed
+from support.fakes.cluster_api import cluster_api
+from support.harness.debian_tools import (
+    NEWER,
+    OF_IMAGE,
+    as_earlier_release,
+    crashes_old_nft,
+    environment,
+    ruleset,
+    tool,
+)
+from support.harness.node import node
+from support.harness.waiting import wait_until
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 ITEMS = [kubernetes_node("node1", None, [{"type": "InternalIP", "address": "192.0.2.11"}]), service(),
          endpoint_slice("10.244.1.5", "10.244.1.6")]

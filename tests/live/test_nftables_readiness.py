@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import nftables_readiness
 from live.kube_proxy import NFTABLES, PROXIES, Proxy, kube_proxy
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.cluster_api import cluster_api
-from support.node import Node, Result, node
-from support.pod_network import PodNetwork
-from support.traffic import replying_server, run_server
+from support.fakes.cluster_api import cluster_api
+from support.harness.node import Node, Result, node
+from support.networks.pod_network import PodNetwork
+from support.packets.traffic import replying_server, run_server
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 NODE_PORT = 30080
 OBJECTS = [

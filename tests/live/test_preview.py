@@ -35,10 +35,10 @@ from live.binaries import binary
 from live.changes import NODE, NODE_ADDRESSES, POD_CIDRS, own_node
 from live.kube_proxy import PROXIES, Proxy, kube_proxy
 from live.manifests import APPS, ZONES, Repository, pod_manifest
-from support.cluster_api import Object
-from support.node import Node, node
-from support.programs import process
-from support.waiting import wait_until
+from support.fakes.cluster_api import Object
+from support.fakes.programs import process
+from support.harness.node import Node, node
+from support.harness.waiting import wait_until
 
 _ROUNDS = int(os.environ.get("NODENET_PREVIEW_ROUNDS") or 20)
 _SEED = os.environ.get("NODENET_PREVIEW_SEED") or ""

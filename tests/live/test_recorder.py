@@ -10,11 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import WATCH
 from live.api_server import etcd, kube_apiserver
-from support.balancer import balancer
-from support.builders import endpoint_slice, service
-from support.cluster_api import HOST, PORT
-from support.node import enter_namespace, node
-from support.recording import confirmed_changes, recording
+from support.drivers.recording import confirmed_changes, recording
+from support.fakes.balancer import balancer
+from support.fakes.cluster_api import HOST, PORT
+from support.harness.node import enter_namespace, node
+from support.samples.builders import endpoint_slice, service
 
 #: So many that a checkpoint reads only one of them.
 SERVICES = 510

@@ -13,13 +13,13 @@ from pathlib import Path
 import pytest
 from live.changes import NODE, own_node
 from live.kube_proxy import ALL_PROXIES, PROXIES, Proxy, kube_proxy, start_kube_proxy
-from support.agent import Agent
-from support.builders import endpoint_slice, service
-from support.cluster_api import ClusterApi, cluster_api
-from support.follower import ask, follower, write_options
-from support.node import Node, Result, node
-from support.pod_network import PodNetwork
-from support.traffic import ContinuousClient, run_server
+from support.fakes.cluster_api import ClusterApi, cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import ask, follower, write_options
+from support.harness.node import Node, Result, node
+from support.networks.pod_network import PodNetwork
+from support.packets.traffic import ContinuousClient, run_server
+from support.samples.builders import endpoint_slice, service
 
 _SECONDS = 60
 

@@ -22,11 +22,11 @@ from playwright.sync_api import sync_playwright
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from support.builders import endpoint, endpoint_slice, service
-from support.fleet import TOP, Fleet
-from support.node import node
-from support.playbooks import PlaybookRun
-from support.tunnel_cluster import TunnelCluster
+from support.harness.fleet import TOP, Fleet
+from support.harness.node import node
+from support.harness.playbooks import PlaybookRun
+from support.networks.tunnel_cluster import TunnelCluster
+from support.samples.builders import endpoint, endpoint_slice, service
 
 IMAGES = TOP / "docs/images"
 _VARIABLES = {"ansible_become": False, "node_name": "{{ inventory_hostname }}", "node_families": ["ipv4"],

@@ -146,7 +146,7 @@ install_collections() {
     printf '%s\n' "$required" >"$installed"
 }
 
-# For tests/integration/change/test_ansible_versions.py, so that the tests need no network access.
+# For tests/integration/change/playbooks/test_ansible_versions.py, so that the tests need no network access.
 install_old_ansible() {
     [ "$what" = slow ] || return 0
     for version in 2.18 2.16; do "$VENV/bin/python" "$top/tests/tools/other_ansible.py" "$version" >/dev/null; done

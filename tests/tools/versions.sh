@@ -58,10 +58,10 @@ use_ansible() {
 test_short() (
     use_ansible "$1"
     cd "$top/tests/integration"
-    pytest -q -m 'not slow' change/test_fleet_apply.py change/test_fleet_stuck.py change/test_playbook_tags.py \
-        diagnose/test_fleet_verify.py write/test_roles.py
-    pytest -q -m slow change/test_masked_secrets.py \
-        change/test_role_review.py::test_a_last_batch_that_never_reaches_the_role_hides_no_loss
+    pytest -q -m 'not slow' change/window/test_fleet_apply.py change/window/test_fleet_stuck.py change/playbooks/test_playbook_tags.py \
+        diagnose/audit/test_fleet_verify.py write/roles/test_roles.py
+    pytest -q -m slow change/playbooks/test_masked_secrets.py \
+        change/review/test_role_review.py::test_a_last_batch_that_never_reaches_the_role_hides_no_loss
 )
 
 test_sanity() (
@@ -75,22 +75,22 @@ test_oldest_ansible() (
     export PYTHONPATH
     "$top/tests/tools/check.sh" demo
     cd "$top/tests/integration"
-    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py change/test_fleet_ci.py \
-        change/test_inventory.py \
-        change/test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
-        change/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
-        diagnose/test_explain.py::test_the_playbook_with_live_nodes \
-        diagnose/test_explain.py::test_the_playbook_with_unreachable_and_saved_nodes \
-        diagnose/test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
-        write/test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
+    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py change/window/test_fleet_ci.py \
+        change/input/test_inventory.py \
+        change/window/test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
+        change/window/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
+        diagnose/explain/test_explain.py::test_the_playbook_with_live_nodes \
+        diagnose/explain/test_explain.py::test_the_playbook_with_unreachable_and_saved_nodes \
+        diagnose/audit/test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
+        write/roles/test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
         follow/test_follow_role.py::test_without_systemd_the_suggested_command_works \
-        change/test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
+        change/ci/test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
 )
 
 test_oldest_libraries() {
     local libraries=$VENV/oldest-libraries
     python -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$libraries" urllib3==1.26.12
-    PYTHONPATH=$libraries pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/change/test_api_limits.py"
+    PYTHONPATH=$libraries pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/change/input/test_api_limits.py"
 }
 
 # Run a shell command in a container with this checkout, read-only, and the Python packages.
@@ -141,9 +141,9 @@ test_controller() {
     in_container 'python3 -m ansible playbook --version'
     section 'pytest: unit tests, and tests of plugins with ansible-playbook'
     in_container 'python3 -m pytest -p no:cacheprovider -q -n 2 tests/unit/plugin_utils tests/unit/connection \
-        tests/unit/filter tests/unit/cluster tests/integration/write/test_ansible.py \
-        tests/integration/write/test_netns_connection.py \
-        tests/integration/diagnose/test_fleet_verify.py::test_a_failed_node_hides_no_result'
+        tests/unit/filter tests/unit/cluster tests/integration/write/execution/test_ansible.py \
+        tests/integration/write/execution/test_netns_connection.py \
+        tests/integration/diagnose/audit/test_fleet_verify.py::test_a_failed_node_hides_no_result'
     section 'ansible-builder: an execution environment'
     build_environment
     section 'the demo, in the execution environment'

@@ -46,9 +46,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
-from support.builders import endpoint, endpoint_slice, render, service
-from support.felix_iptables import floating_ips, host_ips, service_loops
-from support.node import LOCK, Node, node
+from support.harness.node import LOCK, Node, node
+from support.samples.builders import endpoint, endpoint_slice, render, service
+from support.samples.felix_iptables import floating_ips, host_ips, service_loops
 
 _VERSION = PROXY_VERSIONS["1.36"]
 EVIL = '-m comment --comment "a\n-A INPUT -j DROP" '

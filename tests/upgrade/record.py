@@ -21,13 +21,13 @@ import threading
 from contextlib import contextmanager
 from pathlib import Path
 
-from support.agent import Agent
-from support.builders import endpoint_slice
-from support.cluster_api import HOST, PORT, ClusterApi, create_certificates, serve
-from support.commits import export_collection
-from support.fleet import Fleet, cluster
-from support.follower import follower
-from support.node import Node, node
+from support.fakes.cluster_api import HOST, PORT, ClusterApi, create_certificates, serve
+from support.harness.agent import Agent
+from support.harness.commits import export_collection
+from support.harness.fleet import Fleet, cluster
+from support.harness.follower import follower
+from support.harness.node import Node, node
+from support.samples.builders import endpoint_slice
 
 RELEASES = Path(__file__).parent / "releases"
 #: Stands for the directory of the recording in stored paths.

@@ -12,7 +12,7 @@ import sys
 import pytest
 import yaml
 from packaging.version import Version
-from support.fleet import TOP
+from support.harness.fleet import TOP
 
 ADVICE = "run changelogs/update.sh"
 

@@ -18,11 +18,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capt
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import read_collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data, merge_audits
-from support.agent import Agent
-from support.cluster_api import PATHS, cluster_api
-from support.fleet import Fleet
-from support.follower import follower
-from support.node import node
+from support.fakes.cluster_api import PATHS, cluster_api
+from support.harness.agent import Agent
+from support.harness.fleet import Fleet
+from support.harness.follower import follower
+from support.harness.node import node
 from upgrade.record import RELEASES, VARIABLES, unpack
 
 

@@ -60,8 +60,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workl
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data
-from support.builders import service
-from support.node import node
+from support.harness.node import node
+from support.samples.builders import service
 from upgrade.record import record, stored_files
 
 FILES = {

@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import is_planned_input
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import sha256_of
-from support.builders import service
-from support.calico_clusters import assemble
+from support.samples.builders import service
+from support.samples.calico_clusters import assemble
 
 #: That of the snapshot that the code of version 4 has made of the recorded cluster with this mask.
 SHA256 = "e08c22819cb20010bb37a78745ba517c2070eae7923f3e5adf0ed737be156f31"

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import audit_codes, readiness_codes
-from support.fleet import TOP
+from support.harness.fleet import TOP
 
 LIST = Path(__file__).with_name("public_names.txt")
 

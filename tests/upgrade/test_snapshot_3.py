@@ -8,7 +8,7 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import is_planned_input
-from support.calico_clusters import assemble
+from support.samples.calico_clusters import assemble
 
 #: That of the snapshot that the code of version 3 has made of the recorded cluster.
 SHA256 = "67397b6fcf171b13f03e91ce90f634cf5584def5b3622f98573a2a6676eef719"

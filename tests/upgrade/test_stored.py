@@ -19,8 +19,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
-from support.agent import Agent
-from support.node import node
+from support.harness.agent import Agent
+from support.harness.node import node
 from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
 ALL = sorted(path.name for path in RELEASES.iterdir())

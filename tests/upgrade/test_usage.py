@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 
 import pytest
-from support.agent import Agent
-from support.builders import endpoint_slice, service
-from support.fleet import Fleet, cluster
-from support.node import node
-from support.playbooks import run_plays
+from support.harness.agent import Agent
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
+from support.harness.playbooks import run_plays
+from support.samples.builders import endpoint_slice, service
 
 SERVICES = {"services": [service(type="NodePort")], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 

@@ -18,12 +18,12 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips
 from live.binaries import KUBERNETES
 from live.kube_proxy import Proxy, kube_proxy
-from support.calico_clusters import RECORDINGS
-from support.cluster_api import PATHS, ClusterApi, cluster_api
-from support.connections import Servers
-from support.node import node
-from support.waiting import wait_until
-from support.wired_node import run_ip
+from support.fakes.cluster_api import PATHS, ClusterApi, cluster_api
+from support.harness.node import node
+from support.harness.waiting import wait_until
+from support.networks.wired_node import run_ip
+from support.packets.connections import Servers
+from support.samples.calico_clusters import RECORDINGS
 
 NODES = {"node1": "192.0.2.11", "node2": "192.0.2.12"}
 CLIENT, INTERNET, CACHE = "192.0.2.50", "198.51.100.10", "169.254.25.10"

@@ -11,9 +11,9 @@ from pathlib import Path
 
 from conformance.cases import Case
 from live.kube_proxy import Proxy, configuration_of, kube_proxy
-from support.cluster_api import cluster_api
-from support.node import node
-from support.waiting import wait_until
+from support.fakes.cluster_api import cluster_api
+from support.harness.node import node
+from support.harness.waiting import wait_until
 
 
 def record(name, version, folder):

@@ -9,10 +9,10 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from support.connections import Servers
-from support.fleet import Fleet, cluster
-from support.node import node
-from support.wired_node import run_ip
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
+from support.networks.wired_node import run_ip
+from support.packets.connections import Servers
 
 
 @pytest.mark.timeout(3600)

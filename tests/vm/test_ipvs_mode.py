@@ -17,14 +17,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs
 from ansible_collections.metal.nodenet.plugins.modules import ipvs_cleanup, nftables_readiness, node_audit
 from live.binaries import KUBERNETES
 from live.kube_proxy import Proxy, kube_proxy
-from support.audits import alarms, audit_live
-from support.builders import endpoint, endpoint_slice, service
-from support.cluster_api import cluster_api
-from support.pod_programs import ask
-from support.traces import trace_state
-from support.tunnel_cluster import HOST_GW, tunnel_cluster
-from support.waiting import wait_until
-from support.wired_node import BRIDGED, HOST, NODE, NODE2, OUTSIDE, POD_NETWORK, REMOTE, ROUTED, wired_node
+from support.drivers.audits import alarms, audit_live
+from support.drivers.traces import trace_state
+from support.fakes.cluster_api import cluster_api
+from support.harness.waiting import wait_until
+from support.networks.pod_programs import ask
+from support.networks.tunnel_cluster import HOST_GW, tunnel_cluster
+from support.networks.wired_node import BRIDGED, HOST, NODE, NODE2, OUTSIDE, POD_NETWORK, REMOTE, ROUTED, wired_node
+from support.samples.builders import endpoint, endpoint_slice, service
 
 pytestmark = pytest.mark.timeout(1800)
 POD, FOREIGN = ROUTED[0], "192.0.2.100"

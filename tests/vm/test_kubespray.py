@@ -13,9 +13,9 @@ from functools import cache
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
-from support.calico_audits import CALICO_MODULES, findings_in, request_for
-from support.explain import explain, read_state
-from support.fleet import Fleet
+from support.drivers.calico_audits import CALICO_MODULES, findings_in, request_for
+from support.drivers.explain import explain, read_state
+from support.harness.fleet import Fleet
 from vm.kubespray import CACHE, CLIENT, INTERNET, NODES, Kubespray
 
 pytestmark = pytest.mark.timeout(3600)

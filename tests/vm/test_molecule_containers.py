@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from support.user_repository import TOP, write_files
+from support.samples.user_repository import TOP, write_files
 
 CONTAINER_FILES = TOP / "playbooks/molecule/containers"
 NETWORK = {

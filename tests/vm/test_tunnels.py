@@ -11,9 +11,9 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
-from support.probes import explain_with_packets
-from support.seen import everywhere
-from support.tunnel_cluster import HOST_GW, tunnel_cluster
+from support.drivers.probes import explain_with_packets
+from support.drivers.seen import everywhere
+from support.networks.tunnel_cluster import HOST_GW, tunnel_cluster
 
 
 def check(cluster, word, *parts):

@@ -22,10 +22,10 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 from conformance.felix.test_recordings import Recording, recorded_node
-from support.calico import MODULES, everything, run
-from support.calico_nftables import BASE_CHAINS, CHAINS, blocks, blocks_in, foreign_part, our_part
-from support.debian_tools import nft_of_image
-from support.node import node
+from support.drivers.calico import MODULES, everything, run
+from support.harness.debian_tools import nft_of_image
+from support.harness.node import node
+from support.readers.calico_nftables import BASE_CHAINS, CHAINS, blocks, blocks_in, foreign_part, our_part
 
 RECORDINGS = {folder.name: Recording(folder, "3.32.1")
               for folder in sorted(Path(__file__).with_name("nftables").iterdir()) if folder.is_dir()}

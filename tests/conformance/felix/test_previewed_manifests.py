@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from support.previews import previewed, sentences
+from support.drivers.previews import previewed, sentences
 
 FOLDER = Path(__file__).with_name("previews")
 #: What a line of the summary must say, and whether that line is red. No other case has a red line.

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview imp
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips
 from conformance.felix import test_nftables_recordings as nftables
 from conformance.felix import test_recordings as iptables
-from support.calico_nftables import blocks, our_part
+from support.readers.calico_nftables import blocks, our_part
 
 CALICO = [name for name in MODULES if name != "kube_nat_chains"]
 

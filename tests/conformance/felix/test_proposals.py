@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from conformance.felix.test_recordings import WITH_IPV6, WRITTEN_TWICE, Recording, assert_recorded, recorded_node
-from support.calico import run
-from support.proposals import proposed
+from support.drivers.calico import run
+from support.drivers.proposals import proposed
 
 _VERSION = "3.33"
 _RECORDINGS = [Recording(path.parent, _VERSION) for path in sorted(Path(__file__).parent.glob(

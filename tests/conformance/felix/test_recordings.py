@@ -21,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, floating_ip, service_loop_block
 from conformance.cases import shared_folder
 from conformance.saved_rules import read_rules
-from support.calico import MODULES, run, sets, without_kernel_choices
-from support.felix_iptables import syntax
-from support.node import Node, node
+from support.drivers.calico import MODULES, run, sets, without_kernel_choices
+from support.harness.node import Node, node
+from support.samples.felix_iptables import syntax
 
 #: Chains that belong to one module. The others contain rules that only Felix writes.
 CHAINS = {"cali-nat-outgoing", "cali-fip-dnat", "cali-fip-snat", "cali-cidr-block", "cali-forward-check",

@@ -26,7 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host imp
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
 from conformance.cases import Case, all_cases, cluster_for, nft_options_for
 from conformance.saved_rules import used_objects
-from support.builders import VERSIONS
+from support.samples.builders import VERSIONS
 
 _CASES = [
     pytest.param(case, version, second, family, id=f"{case.name}-{version}{'-second' if second else ''}-{family}")

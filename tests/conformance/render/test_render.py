@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, Chain
 from conformance.cases import Case, all_cases, cluster_for, options_for
 from conformance.saved_rules import read_rules
-from support.builders import VERSIONS
+from support.samples.builders import VERSIONS
 
 
 def _parameters() -> list[object]:

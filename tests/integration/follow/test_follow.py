@@ -18,11 +18,11 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.modules import service_loop_block
-from support.agent import Agent
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.cluster_api import ClusterApi
-from support.follower import apply_cluster, followed_cluster, follower, write_options
-from support.foreign import foreign_part, load_foreign
+from support.fakes.cluster_api import ClusterApi
+from support.fakes.foreign import foreign_part, load_foreign
+from support.harness.agent import Agent
+from support.harness.follower import apply_cluster, followed_cluster, follower, write_options
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 SERVICES, SLICES = "/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices"
 NAMES = [f"s{number}" for number in range(8)]

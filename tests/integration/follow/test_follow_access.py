@@ -16,12 +16,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster import api_c
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher
-from support.agent import Agent
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.cluster_api import TOKEN, cluster_api
-from support.follower import followed_cluster, follower
-from support.node import enter_namespace
-from support.waiting import wait_until
+from support.fakes.cluster_api import TOKEN, cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import followed_cluster, follower
+from support.harness.node import enter_namespace
+from support.harness.waiting import wait_until
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
 

@@ -10,11 +10,11 @@ import time
 from contextlib import ExitStack
 
 import pytest
-from support.cluster_api import PATHS
-from support.followed_site import OWN, Site
-from support.follower import ask, follower, write_options
-from support.node import node
-from support.programs import running
+from support.fakes.cluster_api import PATHS
+from support.fakes.programs import running
+from support.harness.follower import ask, follower, write_options
+from support.harness.node import node
+from support.networks.followed_site import OWN, Site
 
 pytestmark = pytest.mark.slow
 

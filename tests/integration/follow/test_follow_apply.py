@@ -10,11 +10,11 @@ import time
 from contextlib import ExitStack
 
 import pytest
-from support.builders import endpoint_slice, service
-from support.fleet import Fleet
-from support.followed_site import BALANCER, EXPORT, NODE, OWN, SECOND, SLICES, Site, pod
-from support.follower import ask, follower
-from support.programs import running
+from support.fakes.programs import running
+from support.harness.fleet import Fleet
+from support.harness.follower import ask, follower
+from support.networks.followed_site import BALANCER, EXPORT, NODE, OWN, SECOND, SLICES, Site, pod
+from support.samples.builders import endpoint_slice, service
 
 
 @pytest.fixture

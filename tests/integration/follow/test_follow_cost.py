@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from support.agent import Agent
-from support.builders import Object, endpoint_slice, kubernetes_node, service
-from support.cluster_api import ClusterApi
-from support.flows import flows, make_flow
-from support.follower import Follower, apply_cluster, followed_cluster, follower
-from support.shims import Shims
+from support.fakes.cluster_api import ClusterApi
+from support.fakes.shims import Shims
+from support.harness.agent import Agent
+from support.harness.follower import Follower, apply_cluster, followed_cluster, follower
+from support.packets.flows import flows, make_flow
+from support.samples.builders import Object, endpoint_slice, kubernetes_node, service
 
 DNS = "10.96.0.10"
 UDP = [{"name": "dns", "port": 53, "protocol": "UDP"}]

@@ -11,11 +11,11 @@ from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
-from support.builders import kubernetes_node, service
-from support.calico import prepare
-from support.followed_site import BALANCER, EXPORT, NODE, OWN, SLICES, Site, pod
-from support.follower import ask
-from support.programs import running
+from support.drivers.calico import prepare
+from support.fakes.programs import running
+from support.harness.follower import ask
+from support.networks.followed_site import BALANCER, EXPORT, NODE, OWN, SLICES, Site, pod
+from support.samples.builders import kubernetes_node, service
 
 pytestmark = pytest.mark.slow
 POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "pods"},

@@ -10,10 +10,10 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from support.agent import Agent
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.follower import ask, followed_cluster, follower
-from support.programs import running
+from support.fakes.programs import running
+from support.harness.agent import Agent
+from support.harness.follower import ask, followed_cluster, follower
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
 

@@ -15,11 +15,11 @@ import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, rule, run_state_machine_as_test
-from support.agent import Agent
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.follower import followed_cluster, follower
-from support.foreign import foreign_part, load_foreign
-from support.node import node
+from support.fakes.foreign import foreign_part, load_foreign
+from support.harness.agent import Agent
+from support.harness.follower import followed_cluster, follower
+from support.harness.node import node
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 #: Names and namespaces.
 SERVICES = [(f"s{number}", f"n{number % 2}") for number in range(6)]

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
-from support.agent import Agent
-from support.builders import Object, endpoint_slice, kubernetes_node, service
-from support.cluster_api import PATHS, cluster_api
-from support.follower import apply_cluster, ask, followed_cluster, follower, write_options
-from support.node import node
+from support.fakes.cluster_api import PATHS, cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import apply_cluster, ask, followed_cluster, follower, write_options
+from support.harness.node import node
+from support.samples.builders import Object, endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
 

@@ -11,12 +11,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from support.agent import Agent
-from support.builders import endpoint_slice, kubernetes_node, service
-from support.cluster_api import TOKEN, cluster_api, create_certificates, tls_api_server
-from support.fleet import Fleet
-from support.follower import apply_cluster, followed_cluster, follower
-from support.playbooks import PlaybookRun, run_plays
+from support.fakes.cluster_api import TOKEN, cluster_api, create_certificates, tls_api_server
+from support.harness.agent import Agent
+from support.harness.fleet import Fleet
+from support.harness.follower import apply_cluster, followed_cluster, follower
+from support.harness.playbooks import PlaybookRun, run_plays
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
 

@@ -22,14 +22,14 @@ from typing import Any, NamedTuple
 
 import pytest
 from live.binaries import binary
-from support.ansible_cli import run_ansible
-from support.cluster_api import TOKEN, cluster_api
-from support.commits import PREVIOUS_RELEASE, cached_collections
-from support.node import node
-from support.playbooks import PlaybookRun, run_playbook
-from support.rollout import Connection, Observer, Rollout
-from support.systemd_machine import SITE, SystemdMachine, systemd_machine
-from support.waiting import wait_until
+from support.fakes.cluster_api import TOKEN, cluster_api
+from support.harness.ansible_cli import run_ansible
+from support.harness.commits import PREVIOUS_RELEASE, cached_collections
+from support.harness.node import node
+from support.harness.playbooks import PlaybookRun, run_playbook
+from support.harness.systemd_machine import SITE, SystemdMachine, systemd_machine
+from support.harness.waiting import wait_until
+from support.networks.rollout import Connection, Observer, Rollout
 
 pytestmark = pytest.mark.slow
 

@@ -17,11 +17,11 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import api_client, watch
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
-from support.balancer import balancer
-from support.builders import service
-from support.cluster_api import HOST, PORT, TOKEN, ClusterApi, cluster_api, serve
-from support.node import Node, enter_namespace
-from support.waiting import wait_until
+from support.fakes.balancer import balancer
+from support.fakes.cluster_api import HOST, PORT, TOKEN, ClusterApi, cluster_api, serve
+from support.harness.node import Node, enter_namespace
+from support.harness.waiting import wait_until
+from support.samples.builders import service
 
 pytestmark = pytest.mark.sampled(every=4)
 

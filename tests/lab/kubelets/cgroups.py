@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 ROOT = Path("/sys/fs/cgroup")
 

@@ -29,8 +29,8 @@ from lab.kubelets.programs import copy_programs
 from lab.machine import SHARED, Machine, boot
 from lab.network import CONTROLLER_ADDRESS, Network, node_address
 from lab.nodes import set_up_node
-from support.playbooks import PlaybookRun
-from support.waiting import wait_until
+from support.harness.playbooks import PlaybookRun
+from support.harness.waiting import wait_until
 
 #: Nodes get them in the order in which they join.
 _POD_CIDRS = {1: "10.244.0.0/24", 2: "10.244.1.0/24"}

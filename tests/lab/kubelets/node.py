@@ -12,8 +12,8 @@ from pathlib import Path
 
 from lab.kubelets import cgroups
 from lab.machine import SHARED, SYSTEM_PATH, Machine, boot
-from support.node import Node
-from support.waiting import wait_until
+from support.harness.node import Node
+from support.harness.waiting import wait_until
 
 #: The directory of ``copy_programs``.
 PROGRAMS = SHARED / "bin"

@@ -9,10 +9,10 @@ import json
 
 from live.api_server import etcd, kube_apiserver
 from live.life.traffic_model import DNS, NUMBERED_PODS, ROLLING
-from support.builders import endpoint, endpoint_slice, service
-from support.cluster_api import TOKEN
-from support.node import node
-from support.window_network import ALL_NODES, VERSIONS
+from support.fakes.cluster_api import TOKEN
+from support.harness.node import node
+from support.networks.window_network import ALL_NODES, VERSIONS
+from support.samples.builders import endpoint, endpoint_slice, service
 
 _RBAC = "rbac.authorization.k8s.io"
 

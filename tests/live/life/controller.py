@@ -16,9 +16,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from live.life.settings import NULLABLE
-from support.ansible_cli import run_ansible
-from support.commits import cached_collections
-from support.playbooks import PlaybookRun
+from support.harness.ansible_cli import run_ansible
+from support.harness.commits import cached_collections
+from support.harness.playbooks import PlaybookRun
 
 #: Keeps the guard armed until the test writes the probe's exit code.
 _PROBE = 'touch "$0.probing"; until [ -s "$0.code" ]; do sleep 0.2; done; exit "$(cat "$0.code")"'

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from live.life.fleet_model import NodeModel
 from live.life.machine import FOLLOWER
 from live.life.traffic_model import Rules, node_port_networks
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 #: What must be true of a node for each step that names one.
 PRECONDITIONS = {

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from live.life.settings import Settings
 from live.life.traffic_model import MODULES, Objects, Rules, predict
-from support.window_network import ALL_NODES
+from support.networks.window_network import ALL_NODES
 
 PROXY = MODULES["kube_nat_chains"]
 

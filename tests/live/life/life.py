@@ -18,7 +18,7 @@ from live.life.procedures import Procedures
 from live.life.steps import first_step, next_step
 from live.life.windows import Windows
 from live.life.world import BrokenPromise, World
-from support.commits import PREVIOUS_RELEASE
+from support.harness.commits import PREVIOUS_RELEASE
 
 
 class Life:

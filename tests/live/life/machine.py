@@ -13,13 +13,13 @@ from http.client import HTTPException
 
 from live.binaries import binary
 from live.life.traffic_model import NUMBERED_PODS
-from support.balancer import balancer
-from support.cluster_api import HOST, PORT
-from support.follower import ask
-from support.foreign import FOREIGN
-from support.systemd_machine import SITE, systemd_machine
-from support.waiting import wait_until
-from support.window_network import ALL_PODS
+from support.fakes.balancer import balancer
+from support.fakes.cluster_api import HOST, PORT
+from support.fakes.foreign import FOREIGN
+from support.harness.follower import ask
+from support.harness.systemd_machine import SITE, systemd_machine
+from support.harness.waiting import wait_until
+from support.networks.window_network import ALL_PODS
 
 FOLLOWER = "nodenet-follow.service"
 _FIREWALL = FOREIGN.replace("DROP [0:0]", "ACCEPT [0:0]")

@@ -8,8 +8,8 @@ from __future__ import annotations
 import copy
 from dataclasses import dataclass, field
 
-from support.random_windows import BALANCER_RANGES, POOLS, Inventory
-from support.window_network import ALL_NODES, ALL_PODS
+from support.generators.random_windows import BALANCER_RANGES, POOLS, Inventory
+from support.networks.window_network import ALL_NODES, ALL_PODS
 
 #: Values of ``kube_nat_allowed_external_ips``. The first one forbids all external IPs of the Services.
 LIMITS = [["198.51.100.0/25"], BALANCER_RANGES[:1], BALANCER_RANGES]

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from live.life.events import PRECONDITIONS, is_possible
 from live.life.settings import NULLABLE
 from live.life.windows import FAULTS
-from support.window_network import ALL_NODES, pods_on
+from support.networks.window_network import ALL_NODES, pods_on
 
 
 class LifeStep(NamedTuple):

@@ -11,9 +11,18 @@ from functools import cache
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
-from support import random_windows
-from support.random_windows import FLOATING_IPS, STRAY, balancer_ips, cluster_ip, node_of, node_port
-from support.window_network import ALL_NODES, ALL_PODS, DISTANT, ON_ETH1, STORAGE, VERSIONS, Attempt, version_of
+from support.generators import random_windows
+from support.generators.random_windows import FLOATING_IPS, STRAY, balancer_ips, cluster_ip, node_of, node_port
+from support.networks.window_network import (
+    ALL_NODES,
+    ALL_PODS,
+    DISTANT,
+    ON_ETH1,
+    STORAGE,
+    VERSIONS,
+    Attempt,
+    version_of,
+)
 
 #: The Service whose pod is replaced again and again, and the one in kube-system.
 ROLLING, DNS = {4: "10.96.0.50", 6: "fd00:96::50"}, {4: "10.96.0.10", 6: "fd00:96::10"}

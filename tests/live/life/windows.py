@@ -13,8 +13,8 @@ from typing import NamedTuple
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
 from live.life.world import demand, some
-from support.waiting import wait_until
-from support.window_network import FAR
+from support.harness.waiting import wait_until
+from support.networks.window_network import FAR
 
 #: What can happen while the guard of a node is armed.
 FAULTS = ("probe_fails", "guard_expires", "controller_dies", "controller_dies_and_node_reboots")

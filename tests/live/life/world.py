@@ -16,8 +16,8 @@ from live.life.controller import SYNC_PERIOD, LifeController
 from live.life.fleet_model import FleetModel
 from live.life.machine import LifeMachine
 from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
-from support.random_windows import SERVICES, node_port
-from support.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
+from support.generators.random_windows import SERVICES, node_port
+from support.networks.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
 
 #: CONTRIBUTING.md has these numbers, too.
 PROMISES = {

@@ -13,7 +13,7 @@ import time
 
 
 def run_on_server() -> None:
-    """Let ``support/node_python.py`` run the script of this process, and exit. Return if that server cannot."""
+    """Let ``support/harness/node_python.py`` run the script of this process, and exit. Return if that server cannot."""
     server = _socket.socket(_socket.AF_UNIX)
     if server.connect_ex(os.environ.get("TEST_PYTHON_SERVER", "/nonexistent")) != 0:
         return

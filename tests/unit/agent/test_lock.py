@@ -14,7 +14,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import lock
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
-from support.waiting import wait_until
+from support.harness.waiting import wait_until
 
 
 def test_a_program_that_waited_while_the_directory_was_removed_gets_the_lock(tmp_path: Path) -> None:

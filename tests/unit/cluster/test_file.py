@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items
-from support.builders import service
+from support.samples.builders import service
 
 
 def versioned(name: str, version: int, **spec: Any) -> dict[str, Any]:

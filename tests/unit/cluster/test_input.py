@@ -21,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
-from support.builders import service
+from support.samples.builders import service
 
 
 def sent(folder: Path, *items: Any) -> dict[str, Any]:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
-from support.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, service
 
 LABEL = "kubernetes.io/service-name"
 SLICE, WEB = "EndpointSlice default/web-a: ", "Service default/web: "

@@ -9,7 +9,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
-from support.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, service
 
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "namespace": "shop"},
        "spec": {"nodeName": "node-1", "containers": [{"image": "secret"}]}, "status": {"podIPs": [{"ip": "10.0.0.1"}]}}

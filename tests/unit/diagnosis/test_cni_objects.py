@@ -10,7 +10,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.calico import Calico
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.cni import Published
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.flannel import Flannel
-from support.builders import kubernetes_node
+from support.samples.builders import kubernetes_node
 
 FLANNEL = "flannel.alpha.coreos.com/"
 

@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
     DesiredState,
     SharedChain,
 )
-from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops
+from support.samples.felix_iptables import floating_ips, host_ips, masquerade, service_loops
 
 
 def lines(table: str, *states: DesiredState) -> list[str]:

@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import set_name
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import MasqueradeOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6, DesiredState
-from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops
+from support.samples.felix_iptables import floating_ips, host_ips, masquerade, service_loops
 
 MANAGERS: list[tuple[Callable[[str], DesiredState], str, set[str]]] = [
     (masquerade.absent_state, "nat", {"cali-nat-outgoing"}),

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import read_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
-from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops
+from support.samples.felix_iptables import floating_ips, host_ips, masquerade, service_loops
 
 NAT = """\
 -A PREROUTING -m comment --comment "cali:6gwbT8clXdHdC1b1" -j cali-PREROUTING

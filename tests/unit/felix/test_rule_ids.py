@@ -34,7 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions impor
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_network
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import split_words
-from support.felix_iptables import felix_ids, floating_ips, host_ips, masquerade, syntax
+from support.samples.felix_iptables import felix_ids, floating_ips, host_ips, masquerade, syntax
 
 OLD_POOLS = "-m set --match-set cali40masq-ipam-pools src -m set ! --match-set cali40all-ipam-pools dst"
 ACCEPTED = '-m comment --comment "Policy explicitly accepted packet." -m mark --mark 0x10000/0x10000 --jump ACCEPT'

@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
     LAST,
     Jump,
 )
-from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops, syntax
+from support.samples.felix_iptables import floating_ips, host_ips, masquerade, service_loops, syntax
 
 #: What each manager contributes to shared chains.
 SHARED = [shared for state in (masquerade.absent_state(IPV4), floating_ips.absent_state(IPV4),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.filter.differing_hosts import differing_hosts
 from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import Recorder
-from support.fleet import TOP
+from support.harness.fleet import TOP
 
 
 def test_the_hosts_with_a_change_differ(tmp_path):

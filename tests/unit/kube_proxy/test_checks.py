@@ -10,7 +10,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import node_name_warnings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from support.builders import NEWEST, endpoint, endpoint_slice
+from support.samples.builders import NEWEST, endpoint, endpoint_slice
 
 NO_NODE = "node_name: there is no Node {!r} (nearest of {}). Zone and addresses of this node are unknown"
 NO_ENDPOINT = "node_name: no endpoint is on node {!r} (nearest of {}). No endpoint counts as local"

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, DesiredState
-from support.builders import NEWEST, endpoint, endpoint_slice, service
+from support.samples.builders import NEWEST, endpoint, endpoint_slice, service
 
 VERSION = PROXY_VERSIONS[NEWEST]
 NAMES = [f"s{number}" for number in range(6)]

@@ -45,7 +45,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
-from support.builders import NEWEST, VERSIONS, endpoint_slice, service
+from support.samples.builders import NEWEST, VERSIONS, endpoint_slice, service
 
 NFTABLES_VERSIONS = [name for name, version in PROXY_VERSIONS.items() if version.nftables_mode]
 BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")

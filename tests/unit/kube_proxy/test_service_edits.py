@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_edits import service_edits
-from support.builders import endpoint, endpoint_slice, service
+from support.samples.builders import endpoint, endpoint_slice, service
 
 DUAL = {"clusterIPs": ["10.96.0.10", "fd00:96::10"], "ipFamilies": ["IPv4", "IPv6"]}
 PROXY_NAME, MODE = "service.kubernetes.io/service-proxy-name", "service.kubernetes.io/topology-mode"

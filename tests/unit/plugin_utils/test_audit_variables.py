@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import audit_codes
-from support.fleet import TOP
+from support.harness.fleet import TOP
 
 
 def test_each_finding_is_documented_with_its_severity():

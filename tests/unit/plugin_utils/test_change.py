@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unk
     PLAYBOOK_VARIABLES,
     misspelled,
 )
-from support.fleet import TOP, cluster
+from support.harness.fleet import TOP, cluster
 
 
 @pytest.mark.parametrize(("kind", "key", "value", "expected"), [

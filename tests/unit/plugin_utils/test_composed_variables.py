@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unk
     is_public,
     misspelled,
 )
-from support.ansible_versions import trust_as_template
+from support.harness.ansible_versions import trust_as_template
 
 MAPPINGS, POOLS = "calico_nat_floating_ip_mappings", "calico_nat_masq_pools"
 WEB = {"external": "2001:db8::10", "internal": "fd00::5"}

@@ -14,8 +14,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.targets import peers_in
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.matrix import MOST_NODES, matrix_of
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.measured import measured_audit
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
+from support.samples.measured import measured_audit
 
 
 @pytest.mark.parametrize("count", [2, 3, 4, 5, 8, 999])

@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.connect
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.layout import ClusterLayout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import requested_entry
-from support.builders import endpoint, endpoint_slice, service
+from support.samples.builders import endpoint, endpoint_slice, service
 
 PORTS = [{"name": "http", "port": 80, "nodePort": 30080}]
 SERVICES = {"internal": {}, "node port": {"ports": PORTS}, "balancer": {"ports": PORTS, "lb": ["203.0.113.10"]},

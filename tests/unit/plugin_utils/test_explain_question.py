@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import Question, look_up
-from support.builders import Object, endpoint, endpoint_slice, kubernetes_node, service
+from support.samples.builders import Object, endpoint, endpoint_slice, kubernetes_node, service
 
 
 def _pod(name: str, address: str, phase: str = "Running", **spec: bool) -> Object:

@@ -25,9 +25,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.var
     check_node_values,
     check_playbook_values,
 )
-from support.ansible_versions import trust_as_template
-from support.fleet import TOP
-from support.list_options import LIST_OPTIONS, VALUES, is_refused
+from support.generators.list_options import LIST_OPTIONS, VALUES, is_refused
+from support.harness.ansible_versions import trust_as_template
+from support.harness.fleet import TOP
 
 KUBE = "kube_nat_chains"
 ROLE = {"nodenet_role_options": True}

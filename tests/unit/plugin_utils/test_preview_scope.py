@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.scope import difference, narrowed
-from support.builders import endpoint_slice, render, service
+from support.samples.builders import endpoint_slice, render, service
 
 BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 SHARED = {"externalIPs": ["203.0.113.1"]}

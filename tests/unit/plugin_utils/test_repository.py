@@ -10,8 +10,8 @@ import json
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
-from support.ci_jobs import FILES, PREVIEW_FILES
-from support.user_repository import TOP, write_files
+from support.harness.ci_jobs import FILES, PREVIEW_FILES
+from support.samples.user_repository import TOP, write_files
 
 ARCHIVE = f"metal-nodenet-{yaml.safe_load((TOP / 'galaxy.yml').read_text())['version']}.tar.gz"
 SETTINGS = "molecule/nodenet/settings.yml"

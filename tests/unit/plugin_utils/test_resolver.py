@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.var
     check_node_values,
     check_playbook_values,
 )
-from support.fleet import TOP
+from support.harness.fleet import TOP
 
 PLAYBOOKS = sorted({playbook for variable in VARIABLES.values() for playbook in variable.playbooks.split()})
 WRONG = {"bool": ["ture", 2, ["yes"]], "int": ["ten", 1.5, True, [1], "inf"], "str": [["a", "b"], {"a": 1}, True],

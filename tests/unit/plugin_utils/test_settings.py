@@ -25,8 +25,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
     snapshot_options,
     task_options,
 )
-from support.ansible_versions import trust_as_template
-from support.fleet import TOP
+from support.harness.ansible_versions import trust_as_template
+from support.harness.fleet import TOP
 
 KUBE, MASQ = "kube_nat_chains", "calico_masq"
 ZONE = "topology.kubernetes.io/zone"

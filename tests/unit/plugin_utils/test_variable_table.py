@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from ansible.executor.playbook_executor import PlaybookExecutor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.protections import protects_less
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import VARIABLES, Pin
-from support.fleet import TOP
+from support.harness.fleet import TOP
 
 
 def test_each_row_belongs_to_a_playbook_that_reads_the_variable():

@@ -31,8 +31,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.s
     store_workloads,
     workloads_of_node,
 )
-from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.workloads import SECRET, now, pod
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
+from support.samples.workloads import SECRET, now, pod
 
 HTTP = {"name": "http", "containerPort": 8080}
 WEB = pod("web", "10.244.1.5", ports=[HTTP])

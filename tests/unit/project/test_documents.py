@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workl
     WORKLOAD_RESOURCES,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
-from support.builders import render
+from support.samples.builders import render
 
 _TOP = Path(__file__).parents[3]
 _DOCUMENTS = [path for pattern in ("*.md", "docs/**/*.md", "roles/*/README.md", "molecule/README.md",

@@ -57,12 +57,13 @@ def test_the_sample_has_each_function_that_writes_all_upgrades_and_the_marked_ca
 def test_one_switch_turns_the_patches_off(tmp_path, switch) -> None:
     script = f"""
 import pathlib, jinja2, zipimport
-from support import preloading
+from support.harness import preloading
 preloading.cache_templates(pathlib.Path("{tmp_path}/templates"))
 print(*(function.__module__ for function in (compile, zipimport._compile_source, jinja2.Environment.compile)))"""
     environment = {**os.environ, "PYTHONPATH": f"{TOP}/tests:{TOP}/tests/support/site", "NODENET_NO_PATCHES": switch}
     assert subprocess.check_output([sys.executable, "-c", script], env=environment, text=True) == (
-        "builtins zipimport jinja2.environment\n" if switch else "compile_cache compile_cache support.preloading\n")
+        "builtins zipimport jinja2.environment\n" if switch
+        else "compile_cache compile_cache support.harness.preloading\n")
 
 
 def test_the_test_of_a_guarantee_cannot_be_slow(tmp_path) -> None:
@@ -73,7 +74,7 @@ def test_the_test_of_a_guarantee_cannot_be_slow(tmp_path) -> None:
 
 
 def _tests_of_guarantees() -> Iterator[tuple[int, str, str]]:
-    for path in [*TOP.glob("tests/integration/*/test_*.py"), *TOP.glob("tests/conformance/**/test_*.py")]:
+    for path in [*TOP.glob("tests/integration/**/test_*.py"), *TOP.glob("tests/conformance/**/test_*.py")]:
         text = path.read_text(encoding="utf-8")
         if "mark.guarantee" not in text:
             continue

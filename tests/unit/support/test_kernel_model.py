@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from support.kernel_model import BUILT_IN, Kernel, ModelError, Unreliable, target
-from support.node import LOCK, Node, node
+from support.fakes.kernel_model import BUILT_IN, Kernel, ModelError, Unreliable, target
+from support.harness.node import LOCK, Node, node
 
 CHAINS = ("A", "B", "C", "D")
 MATCHES = ("", "-s 192.0.2.1/32 ", "-p udp -m udp --dport 53 ", '-m comment --comment "to -j D, it\\\'s \\"x\\"" ')

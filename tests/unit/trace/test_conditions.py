@@ -12,8 +12,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, single
-from support.kernel_trace import Packet
-from support.predicted import packets_of
+from support.packets.kernel_trace import Packet
+from support.packets.predicted import packets_of
 
 YES, NO, ASSUMED = {"DROP"}, {"ACCEPT"}, {"DROP", "ACCEPT"}
 

@@ -18,8 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-from support.kernel_trace import Packet
-from support.predicted import packets_of
+from support.packets.kernel_trace import Packet
+from support.packets.predicted import packets_of
 
 _CLIENT = Packet("203.0.113.5", "10.96.0.10", "tcp", (40000, 80), "eth0")
 _FORWARD = "filter hook forward priority 0"

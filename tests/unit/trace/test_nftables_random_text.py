@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Packets
-from support.neighbours import FIREWALLS
+from support.fakes.neighbours import FIREWALLS
 
 RULES = sorted({line.strip() for path in FIREWALLS.glob("*.nft") for line in path.read_text().splitlines()
                 if line.startswith("\t\t") and not line.startswith(("\t\tjump", "\t\tgoto"))})

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The path of packets through hooks, tables and chains, and what targets do with them.
 
-``tests/integration/diagnose/test_trace_kernel.py`` compares the path with that of the kernel.
+``tests/integration/diagnose/trace/test_trace_kernel.py`` compares the path with that of the kernel.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, contains, single
-from support.kernel_trace import Packet
-from support.predicted import packets_of, steps
-from support.random_rules import HOOKS
+from support.generators.random_rules import HOOKS
+from support.packets.kernel_trace import Packet
+from support.packets.predicted import packets_of, steps
 
 _CLIENT = Packet("203.0.113.5", "192.0.2.11", "tcp", (40000, 80), "eth0")
 _FORWARDED = _CLIENT._replace(destination="10.244.1.5")

@@ -24,7 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, intersect, single
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 from fuzz.budget import sample_size
-from support.policy_nodes import CHANGES, changed_node
+from support.samples.policy_nodes import CHANGES, changed_node
 
 _ADDRESSES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]
 _NODE = Addresses.of(IPV4, {"eth0": _ADDRESSES[:1]})

@@ -15,9 +15,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import limits
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import ICMP_TYPE, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, intersect
-from support.kernel_trace import Packet
-from support.predicted import packets_of, steps
-from support.random_rules import INTERFACES, SETS, Rules, traffic
+from support.generators.random_rules import INTERFACES, SETS, Rules, traffic
+from support.packets.kernel_trace import Packet
+from support.packets.predicted import packets_of, steps
 
 #: Fields that the packets have when they enter the node.
 _OWN_FIELDS = range(ICMP_TYPE + 1)

@@ -33,7 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summa
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import MOST_STEPS, Budget
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse import from_iptables
 from fuzz.budget import sample_size
-from support.builders import NEWEST, endpoint, endpoint_slice, service
+from support.samples.builders import NEWEST, endpoint, endpoint_slice, service
 
 FRONTEND, POD = {IPV4: "10.96.{}.{}", IPV6: "fd00:96:{}::{:x}"}, {IPV4: "10.244.{}.{}", IPV6: "fd00:244:{}::{:x}"}
 NODE = {IPV4: "192.0.2.11", IPV6: "2001:db8::11"}

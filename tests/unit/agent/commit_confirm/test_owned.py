@@ -9,8 +9,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
-from support.builders import endpoint_slice, render, service
-from support.kernel_model import BUILT_IN, Kernel
+from support.fakes.kernel_model import BUILT_IN, Kernel
+from support.samples.builders import endpoint_slice, render, service
 
 
 def _state(generation: int) -> Tables:

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Collection, Store
-from support.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, service
 
 TRIGGER = "endpoints.kubernetes.io/last-change-trigger-time"
 

@@ -12,7 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from support.builders import NEWEST
+from support.samples.builders import NEWEST
 
 
 def calico(kind, name, **spec):

@@ -34,8 +34,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from support.builders import NEWEST, service
-from support.saved_forms import pack_files
+from support.generators.saved_forms import pack_files
+from support.samples.builders import NEWEST, service
 
 ADDRESSES = ["127.0.0.1", "192.0.2.11", "192.0.2.12", "169.254.20.10", "::1", "2001:db8::11", "2001:db8::12", "fe80::1"]
 NODE_IPS = {"ipv4": "192.0.2.11", "ipv6": "2001:db8::11"}

@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_p
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
-from support.builders import NEWEST, endpoint, endpoint_slice, service
+from support.samples.builders import NEWEST, endpoint, endpoint_slice, service
 
 #: The connections that kube-proxy accepts in iptables mode, although a firewall drops everything else.
 FORWARDED = ["cluster IP 80", "load balancer IP 80", "node port 30080"]

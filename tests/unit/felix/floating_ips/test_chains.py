@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.o
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, DesiredState
-from support.felix_iptables import floating_ips
+from support.samples.felix_iptables import floating_ips
 
 
 def mapping(external: Any, internal: Any, **more: Any) -> dict[str, Any]:

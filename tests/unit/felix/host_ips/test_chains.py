@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import RETURN, Protocol, Rule
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from support.felix_iptables import host_ips, syntax
+from support.samples.felix_iptables import host_ips, syntax
 
 ADDRESSES = [
     ("127.0.0.0/8", "lo"),

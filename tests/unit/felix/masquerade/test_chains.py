@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions, MasqueradeOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, DesiredState
-from support.felix_iptables import host_ips, masquerade
+from support.samples.felix_iptables import host_ips, masquerade
 
 Object = dict[str, Any]
 

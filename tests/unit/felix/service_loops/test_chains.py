@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, Chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_network
-from support.felix_iptables import felix_ids, service_loops
+from support.samples.felix_iptables import felix_ids, service_loops
 
 
 def chain_of(cidrs: list[str], family: str = IPV4, **values: Any) -> Chain:

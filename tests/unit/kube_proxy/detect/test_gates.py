@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
-from support.gates import GATE_CASES, NODE, proxy_config
+from support.samples.gates import GATE_CASES, NODE, proxy_config
 
 
 def detect(minor, objects, earlier=None, **options):

@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.origin import Origin
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
-from support.builders import NEWEST, VERSIONS
+from support.samples.builders import NEWEST, VERSIONS
 
 NODE = {"kind": "Node", "metadata": {"name": "n1"}, "spec": {"podCIDRs": ["10.244.1.0/24", "fd00:0:0:1::/64"]},
         "status": {"nodeInfo": {"kubeProxyVersion": "", "kubeletVersion": "v1.33.4+k3s1"}}}

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, INSERT, IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from support.builders import VERSIONS, endpoint_slice, port_chain, render, sep_chain, service
+from support.samples.builders import VERSIONS, endpoint_slice, port_chain, render, sep_chain, service
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from support.builders import (
+from support.samples.builders import (
     NEWEST,
     SINCE_1_30,
     VERSIONS,

@@ -9,7 +9,16 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.service_chains import probability
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import split_words
-from support.builders import NEWEST, SINCE_1_30, VERSIONS, endpoint_slice, port_chain, render, sep_chain, service
+from support.samples.builders import (
+    NEWEST,
+    SINCE_1_30,
+    VERSIONS,
+    endpoint_slice,
+    port_chain,
+    render,
+    sep_chain,
+    service,
+)
 
 WEB_80 = '-p tcp -m comment --comment "default/web:http {}" -m tcp --dport 80'
 

@@ -9,7 +9,7 @@ import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from support.builders import SINCE_1_30, VERSIONS, endpoint, endpoint_slice, port_chain, render, service
+from support.samples.builders import SINCE_1_30, VERSIONS, endpoint, endpoint_slice, port_chain, render, service
 
 NODE_PORT = [{"name": "http", "port": 80, "nodePort": 30080}]
 LAST = "kubernetes service nodeports; NOTE: this must be the last rule in this chain"

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from support.builders import VERSIONS, Object, endpoint, endpoint_slice, render, service
+from support.samples.builders import VERSIONS, Object, endpoint, endpoint_slice, render, service
 
 HEADLESS = {"service.kubernetes.io/headless": ""}
 NODE_PORT = {"type": "NodePort", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}

@@ -12,7 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from support.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, service
 
 _SERVICE = "service-SUSTUHLJ-default/web/tcp/http"
 _ENDPOINT = "endpoint-I3ZVTIRX-default/web/tcp/http__10.0.1.1/8080"

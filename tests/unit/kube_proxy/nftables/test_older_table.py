@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
-from support.builders import endpoint, endpoint_slice, service
+from support.samples.builders import endpoint, endpoint_slice, service
 
 _PODS = [endpoint("10.0.1.1", node="n1"), endpoint("10.0.2.1", node="n2"), endpoint("10.0.2.2", node="n2")]
 _BALANCER = {"type": "LoadBalancer", "ports": [{"name": "http", "port": 80, "nodePort": 30080}],

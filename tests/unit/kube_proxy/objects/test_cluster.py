@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from support.builders import NEWEST, endpoint, endpoint_slice, service
+from support.samples.builders import NEWEST, endpoint, endpoint_slice, service
 
 
 def read(*objects: object) -> Cluster:

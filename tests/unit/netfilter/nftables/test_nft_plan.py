@@ -12,7 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan, plan_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import BATCH, script, scripts
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set, duration
-from support.node import node
+from support.harness.node import node
 
 _TEXT = '''table ip test {
     comment "rules of a test"

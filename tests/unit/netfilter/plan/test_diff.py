@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
-from support.random_states import our_name
+from support.generators.random_states import our_name
 
 
 def plan(chains: dict[str, list[str]], desired: list[Chain], jumps: tuple[Jump, ...] = ()) -> FamilyPlan:

@@ -13,8 +13,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
 from hypothesis import given, reject, settings
 from hypothesis import strategies as st
-from support.kernel_model import BUILT_IN, Kernel, ModelError, reachable, target
-from support.random_states import JUMP_TARGETS, Case, cases, kernel, our_name, saved, steps
+from support.fakes.kernel_model import BUILT_IN, Kernel, ModelError, reachable, target
+from support.generators.random_states import JUMP_TARGETS, Case, cases, kernel, our_name, saved, steps
 
 MANY = settings(max_examples=400)
 

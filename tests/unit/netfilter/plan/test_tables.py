@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import count_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
-from support.random_states import our_name
+from support.generators.random_states import our_name
 
 JUMP_TARGETS = frozenset({"OUR-A", "OUR-B"})
 

@@ -21,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.expected_save import ExpectedSave
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from support.kernel_model import BUILT_IN, save_text
-from support.node import Node, node
-from support.random_states import kernel, random_case, saved, steps
+from support.fakes.kernel_model import BUILT_IN, save_text
+from support.generators.random_states import kernel, random_case, saved, steps
+from support.harness.node import Node, node
 
 EMPTY = "".join(f"*{name}\n" + "".join(f":{chain} ACCEPT [0:0]\n" for chain in chains) + "COMMIT\n"
                 for name, chains in BUILT_IN.items())

@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
-from support.kernel_model import Kernel
-from support.random_states import our_name, saved
+from support.fakes.kernel_model import Kernel
+from support.generators.random_states import our_name, saved
 
 JUMP = "-p udp -m udp --dport 53 -j OUR-A"
 

@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore import long_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
-from support.kernel_model import BUILT_IN, Kernel, target
+from support.fakes.kernel_model import BUILT_IN, Kernel, target
 
 Chains = dict[str, tuple[str, ...]]
 

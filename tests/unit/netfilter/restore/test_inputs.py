@@ -23,8 +23,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore import long_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
-from support.kernel_model import Kernel
-from support.random_states import our_name
+from support.fakes.kernel_model import Kernel
+from support.generators.random_states import our_name
 
 BUILT_IN = {"filter": ["INPUT", "FORWARD", "OUTPUT"], "nat": ["PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"]}
 

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.comp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings, same_rule
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.rule_spellings import Rule, rules, spelled
+from support.generators.rule_spellings import Rule, rules, spelled
 
 SEEDS = st.integers(0, 2**32)
 

@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote, split_words
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.kernel_model import save_text
+from support.fakes.kernel_model import save_text
 
 DUMPS = sorted(Path(__file__).parents[3].glob("conformance/cases/*/*.rules"))
 COUNTERS = re.compile(r"\[\d+:\d+\]")

@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save
     parse,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from support.kernel_model import save_text
+from support.fakes.kernel_model import save_text
 
 
 def test_f004_warnings_are_not_part_of_the_tables() -> None:

@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.nodes
     group_names,
     internal_ip,
 )
-from support.builders import kubernetes_node, service
+from support.samples.builders import kubernetes_node, service
 
 
 def describe(**fields: Any) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduc
     reduce_files,
     reduce_objects,
 )
-from support.builders import service
+from support.samples.builders import service
 
 
 def write(path: Path, *items: Any) -> str:

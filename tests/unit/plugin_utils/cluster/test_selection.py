@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import select
-from support.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, service
 
 ITEMS = [service("a"), service("b", namespace="test"), endpoint_slice("10.0.0.1")]
 

@@ -14,7 +14,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
-from support.builders import endpoint_slice, kubernetes_node, service
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 
 def write(path: Path, document: Any) -> str:

@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings im
     read_settings,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
-from support.proposals import running_pod
-from support.user_repository import exported_items
+from support.drivers.proposals import running_pod
+from support.samples.user_repository import exported_items
 
 ITEMS = exported_items()
 CALICO = {"node_calico_nat": True}

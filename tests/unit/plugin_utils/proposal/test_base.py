@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.pre
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.manifests.documents import read_documents
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
-from support.proposals import BASE, compared, manifest, named, proposed, shop
+from support.drivers.proposals import BASE, compared, manifest, named, proposed, shop
 
 HTTP, HTTPS = {"name": "http", "port": 80, "targetPort": "http"}, {"name": "https", "port": 443, "targetPort": "http"}
 SHOP, CART = shop(ports=[HTTP, HTTPS]), shop("cart")

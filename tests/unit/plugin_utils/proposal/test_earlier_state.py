@@ -15,9 +15,9 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
 from fuzz.budget import sample_size
-from support.previews import previewed
-from support.proposals import compared, manifest, named
-from support.running_workloads import LABELS, endpoints, export, service, workload
+from support.drivers.previews import previewed
+from support.drivers.proposals import compared, manifest, named
+from support.samples.running_workloads import LABELS, endpoints, export, service, workload
 
 SHOP = [service(), workload()]
 CART_LABELS = {"app": "cart", "tier": "back"}

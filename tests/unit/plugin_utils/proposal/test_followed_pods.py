@@ -11,8 +11,8 @@ import random
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import reduce_workload
-from support.proposals import compared, manifest, named, proposed, targets
-from support.running_workloads import FAMILIES, KINDS, LABELS, NODES, endpoints, export, service, workload
+from support.drivers.proposals import compared, manifest, named, proposed, targets
+from support.samples.running_workloads import FAMILIES, KINDS, LABELS, NODES, endpoints, export, service, workload
 
 SERVICE, PODS = service(), workload()
 LAYER = {"app": "shop", "layer": "front"}

@@ -11,7 +11,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.proposal.proposal import propose, read_manifests
-from support.proposals import BASE, manifest, shop
+from support.drivers.proposals import BASE, manifest, shop
 
 SHOP = yaml.safe_dump(shop())
 SECRET = "apiVersion: v1\nkind: Secret\nmetadata: {name: db}\nstringData:\n  word: %s\n"

@@ -9,7 +9,7 @@ import copy
 
 import pytest
 import yaml
-from support.proposals import BASE, compared, manifest, proposed, shop
+from support.drivers.proposals import BASE, compared, manifest, proposed, shop
 
 CALICO = "crd.projectcalico.org/v1"
 POLICY = manifest("NetworkPolicy", "shop", "networking.k8s.io/v1", spec={

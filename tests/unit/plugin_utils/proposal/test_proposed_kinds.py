@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from support.proposals import BASE, manifest, named, proposed
+from support.drivers.proposals import BASE, manifest, named, proposed
 
 V1, V3 = "crd.projectcalico.org/v1", "projectcalico.org/v3"
 CALICO = [*BASE, manifest("ClusterInformation", "default", V1)]

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import reduce_workload
-from support.proposals import BASE, manifest, named, proposed, running_pod, shop, targets
+from support.drivers.proposals import BASE, manifest, named, proposed, running_pod, shop, targets
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 

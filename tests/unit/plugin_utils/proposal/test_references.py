@@ -6,9 +6,9 @@
 from __future__ import annotations
 
 import pytest
-from support.previews import previewed
-from support.proposals import compared, manifest, proposed
-from support.running_workloads import LABELS, export, service, workload
+from support.drivers.previews import previewed
+from support.drivers.proposals import compared, manifest, proposed
+from support.samples.running_workloads import LABELS, export, service, workload
 
 GATEWAY, MONITORING = "gateway.networking.k8s.io/v1", "monitoring.coreos.com/v1"
 PROXY = ("kube_nat_chains",)

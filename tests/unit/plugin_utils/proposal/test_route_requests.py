@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 import pytest
-from support.proposals import compared, manifest, proposed
-from support.running_workloads import export, service, workload
+from support.drivers.proposals import compared, manifest, proposed
+from support.samples.running_workloads import export, service, workload
 
 GATEWAY, HOST = "gateway.networking.k8s.io/v1", "shop.example.com"
 RUNNING = [service(), service("cart"), workload()]

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from support.proposals import BASE, compared, manifest, named, proposed, shop, targets
+from support.drivers.proposals import BASE, compared, manifest, named, proposed, shop, targets
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 HTTP, HTTPS = {"name": "http", "port": 80, "targetPort": "http"}, {"name": "https", "port": 443, "targetPort": "http"}

@@ -29,8 +29,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audi
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_markdown import format_audit_markdown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.cases import audit_cases, readiness_cases
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.readiness import read_readiness
-from support.markdown import MARKUP, markup_in
-from support.reports import junit_outcomes, record
+from support.readers.markdown import MARKUP, markup_in
+from support.samples.reports import junit_outcomes, record
 
 ABOUT = {"created": "2026-01-02T03:04:05Z"}
 DEFAULT = ["broken", "differs", "failed"]

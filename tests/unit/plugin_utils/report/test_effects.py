@@ -18,8 +18,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.r
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.services import Frontend
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import AUDIT, PLAN, Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import format_audit, read_audit
-from support.policy_nodes import changed_node
-from support.reports import build_result, build_service, record
+from support.samples.policy_nodes import changed_node
+from support.samples.reports import build_result, build_service, record
 
 WEB = build_service("default/web:http", "10.96.0.80:80", ["10.1.0.1:80"], ["10.1.0.2:80"])
 NO_EFFECT = {"count": 0, "complete": True, "unfinished": "", "effects": {}, "changes": []}

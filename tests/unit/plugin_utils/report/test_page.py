@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The content of the HTML page. tests/integration/change/test_report_page.py opens it in a browser."""
+"""The content of the HTML page. tests/integration/change/review/test_report_page.py opens it in a browser."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.t
     show_invisible,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import PLAN
-from support.reports import Part, build_result, build_service, record
+from support.samples.reports import Part, build_result, build_service, record
 
 WEB = build_service("default/web:http", "10.96.0.80:80", ["10.1.0.1:80", "10.1.0.2:80"], ["10.1.0.2:80", "10.1.0.3:80"])
 GONE = build_service("shop/cart:http", "10.96.0.9:80", ["10.1.0.5:80"], [])

@@ -21,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffi
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.manifests.objects import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.report import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.stored import FACTS_FILE, PreviewFacts
-from support.builders import endpoint_slice, service
-from support.previews import previewed, sentences
-from support.proposals import BASE, manifest
+from support.drivers.previews import previewed, sentences
+from support.drivers.proposals import BASE, manifest
+from support.samples.builders import endpoint_slice, service
 
 CLUSTER = [*BASE, service(), endpoint_slice("10.244.1.10")]
 POLICY = manifest("NetworkPolicy", "deny", "networking.k8s.io/v1", spec={"podSelector": {}})

@@ -32,7 +32,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.format
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
-from support.reports import diff_fields, record
+from support.samples.reports import diff_fields, record
 
 
 @pytest.mark.parametrize(("hosts", "text"), [

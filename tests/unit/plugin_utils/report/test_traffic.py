@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import PLAN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import format_audit, read_audit
-from support.reports import build_result, build_service, record
+from support.samples.reports import build_result, build_service, record
 
 GONE = build_service("shop/cart:http", "10.96.0.9:80", ["10.244.1.5:80"], [])
 MOVED = build_service("default/web:http", "10.96.0.80:80", ["10.244.1.12:80"], ["10.244.1.13:80"])

@@ -1,0 +1,354 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A run with a guard that is killed at any moment leaves the complete old state or the complete new state."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, kube_nat_chains
+from fuzz.budget import sample_size
+from support.drivers.calico import MASQ, everything
+from support.fakes.shims import Shims
+from support.harness.agent import Agent
+from support.harness.waiting import wait_until
+from support.samples.builders import endpoint_slice, service
+from support.samples.guarded import OTHER_MASQ
+
+SIZE = 150
+
+
+def cluster(pods: str, size: int = SIZE) -> dict[str, Any]:
+    """Return so many services that writing them takes a while."""
+    names = [f"s{number}" for number in range(size)]
+    return {"services": [service(name=name, clusterIP=f"10.96.0.{number + 1}") for number, name in enumerate(names)],
+            "endpoint_slices": [endpoint_slice(f"{pods}.{number + 1}", name=name, service_name=name)
+                                for number, name in enumerate(names)]}
+
+
+OLD, NEW = cluster("10.244.1"), cluster("10.244.2", SIZE + 20)
+
+
+def start(action: Callable[[], object]) -> int:
+    """Run ``action`` in a new process group, and return its id."""
+    child = os.fork()
+    if child:
+        with contextlib.suppress(OSError):
+            os.setpgid(child, child)
+        return child
+    os.setpgid(0, 0)
+    try:
+        action()
+    finally:
+        os._exit(0)
+
+
+def kill(group: int, after: float) -> bool:
+    """Kill the process group after some seconds. Return False if it had ended by itself."""
+    time.sleep(after)
+    done, _state = os.waitpid(group, os.WNOHANG)
+    if done:
+        return False
+    os.killpg(group, signal.SIGKILL)
+    os.waitpid(group, 0)
+    return True
+
+
+def prepare(agent: Agent) -> dict[str, Any]:
+    for module, arguments in ((kube_nat_chains, OLD), (calico_masq, MASQ)):
+        result = agent.node.module(module=module, **arguments, **agent.options, backend=agent.node.backend)
+        assert not result.get("failed"), result["msg"]
+    return everything(agent.node)
+
+
+def change(agent: Agent, **options: Any) -> None:
+    for module, arguments in ((kube_nat_chains, NEW), (calico_masq, OTHER_MASQ)):
+        agent.node.module(module=module, **arguments, **agent.options, guard="run-1", **options)
+
+
+def hold_after_write(shims: Shims, backend: str, tool: str) -> None:
+    """After a write of iptables or ipset, let the tool create ``held``, and wait up to a minute for ``go``."""
+    for name in ["ipset"] if tool == "ipset" else ["iptables-restore", f"iptables-{backend}-restore"]:
+        shims.add(name, """
+            case "$0 $*" in *--version*|*--test*) exec "$REAL" "$@" ;; *restore*) ;; *) exec "$REAL" "$@" ;; esac
+            "$REAL" "$@" || exit
+            touch "$HERE/held"
+            for _ in $(seq 1200); do [ -e "$HERE/go" ] && break; sleep 0.05; done""")
+
+
+def applied(agent: Agent) -> dict[str, bytes]:
+    return {name: content for name, content in agent.files().items() if name.startswith(("applied/", "pending/"))}
+
+
+def assert_no_guard_files(agent: Agent) -> None:
+    """The guard has left no file but its outcome."""
+    assert {name for name in agent.files() if not name.startswith(("applied/", "previous/", "cache/"))} <= {
+        "guard/last.json", "guard/history.json", "guard/later.json"}
+
+
+@pytest.mark.slow
+@pytest.mark.both_backends
+@pytest.mark.parametrize("tool", ["iptables", "ipset"])
+def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shims, tool: str) -> None:
+    """Kill the run after a write, before it has seen the tool end."""
+    old = prepare(agent)
+    configurations = applied(agent)
+    agent.armed()
+    hold_after_write(shims, agent.node.backend, tool)
+    group = start(lambda: change(agent, environment=shims.environment))
+    wait_until((shims.folder / "held").exists, "the run has written")
+    assert kill(group, 0)
+    (shims.folder / "go").touch()
+    assert everything(agent.node) != old
+    agent.ok("roll-back", "--run", "run-1")
+    assert everything(agent.node) == old
+    assert applied(agent) == configurations
+    assert_no_guard_files(agent)
+    agent.wait_until_disarmed()
+
+
+@pytest.mark.both_backends
+@pytest.mark.parametrize("part", range(0, 8, 8 // sample_size(4, 8)))
+@pytest.mark.slow
+@pytest.mark.seeded
+@pytest.mark.new_processes
+def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
+    """Kill the timer first, then the whole process group of the rollback."""
+    old = prepare(agent)
+    configurations = applied(agent)
+    agent.armed()
+    change(agent)
+    agent.kill_timer()
+    group = start(lambda: agent.run("roll-back", "--run", "run-1"))
+    kill(group, part * 0.1 + random.Random(part).random() * 0.1)
+    agent.ok("restore")
+    assert everything(agent.node) == old
+    assert applied(agent) == configurations
+    assert_no_guard_files(agent)
+
+
+def hold_restore(shims: Shims, backend: str) -> None:
+    """Let iptables-restore create the file ``started``, wait up to a minute for ``go``, run, and create ``done``."""
+    for name in ("iptables", f"iptables-{backend}"):
+        shims.add(name + "-restore", """
+            case "$*" in *--version*) exec "$REAL" "$@" ;; esac
+            cat >"$HERE/input$$"; touch "$HERE/started"
+            for _ in $(seq 1200); do [ -e "$HERE/go" ] && break; sleep 0.05; done
+            "$REAL" "$@" <"$HERE/input$$"; code=$?; touch "$HERE/done"; exit $code""")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("killed", ["parent", "child"])
+@pytest.mark.sampled(every=2)
+def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, shims: Shims, killed: str) -> None:
+    old = prepare(agent)
+    agent.armed()
+    change(agent)
+    agent.kill_timer()
+    hold_restore(shims, agent.node.backend)
+    with subprocess.Popen(["ip", "netns", "exec", agent.node.name, "python3", "-I", "-S", str(agent.sent),
+                           "--state-dir", str(agent.folder), "roll-back", "--run", "run-1"], stderr=subprocess.PIPE,
+                          env={**os.environ, **shims.environment}) as process:
+        wait_until((shims.folder / "started").exists, "the rollback writes")
+        os.kill(process.pid if killed == "parent" else children(process.pid)[0], signal.SIGKILL)
+        (shims.folder / "go").touch()
+        assert process.stderr
+        logged = process.stderr.read().decode()
+    assert ("starting again" in logged) is (killed == "child")
+    agent.wait_until_disarmed()
+    assert everything(agent.node) == old
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", range(6))
+def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part: int) -> None:
+    agent = nft_agent
+    old = prepare(agent)
+    configurations = applied(agent)
+    agent.armed()
+    change(agent)
+    new = everything(agent.node)
+    agent.kill_timer()
+    kill(start(lambda: agent.guard("confirmed", "run-1")), part * 0.02)
+    agent.ok("restore")
+    now = everything(agent.node)
+    assert now in (old, new)
+    assert (now == old) is (applied(agent) == configurations)
+    assert agent.status()["last"]["outcome"] == ("rolled_back" if now == old else "confirmed")
+    assert_no_guard_files(agent)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", range(4))
+@pytest.mark.sampled(every=4)
+def test_a_killed_rollback_of_a_confirmed_run_is_finished(nft_agent: Agent, part: int) -> None:
+    agent = nft_agent
+    old = prepare(agent)
+    configurations = applied(agent)
+    agent.armed()
+    change(agent)
+    new = everything(agent.node)
+    agent.guard("confirmed", "run-1")
+    kill(start(lambda: agent.guard("rolled_back")), 0.15 + part * 0.1)
+    agent.ok("heal")
+    now = everything(agent.node)
+    assert now in (old, new)
+    assert (now == old) is (applied(agent) == configurations)
+    assert_no_guard_files(agent)
+
+
+class Killed(Exception):
+    """Simulates a kill before a step."""
+
+
+#: Each step of arming, confirming and rolling back calls one of these methods of StateDir.
+STEPS = ("write", "move", "remove")
+
+
+def steps_until(limit: int, action: Callable[[], object], monkeypatch: pytest.MonkeyPatch) -> int:
+    """Run ``action``, and kill it after ``limit`` steps. Return how many steps it has begun."""
+    from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+
+    count = 0
+
+    def counted(real: Callable[..., Any]) -> Callable[..., Any]:
+        def step(*arguments: Any) -> Any:
+            nonlocal count
+            count += 1
+            if count > limit:
+                raise Killed
+            return real(*arguments)
+        return step
+
+    with monkeypatch.context() as patch:
+        for name in STEPS:
+            patch.setattr(StateDir, name, counted(getattr(StateDir, name)))
+        with contextlib.suppress(Killed):
+            action()
+    return count
+
+
+@pytest.mark.parametrize("how", ["restore", "heal", "confirm again", "another run"])
+@pytest.mark.sampled(every=4)
+@pytest.mark.slow
+def test_a_confirmation_that_was_killed_before_any_step_is_finished(
+        nft_agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import confirm as confirmation
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+
+    agent = nft_agent
+    prepare(agent)
+    agent.armed()
+    change(agent)
+    new = everything(agent.node)
+    kept = tmp_path / "kept"
+    shutil.copytree(agent.folder, kept)
+    armed = guard.read_armed(agent.state)
+    assert armed
+
+    def confirm() -> None:
+        confirmation.confirm(agent.state, armed)
+        confirmation.finish_confirmation(agent.state)
+
+    total = steps_until(999, confirm, monkeypatch)
+    whole = {name: content for name, content in agent.files().items() if name != "guard/last.json"}
+    assert total > 6
+    for limit in range(1, total):
+        shutil.rmtree(agent.folder)
+        shutil.copytree(kept, agent.folder)
+        assert steps_until(limit, confirm, monkeypatch) == limit + 1
+        if how == "confirm again":
+            assert not agent.guard("confirmed", "run-1").get("failed")
+        elif how == "another run":
+            assert not agent.node.module(**NEW, **agent.options)["changed"]
+        else:
+            agent.ok(how)
+        assert {name: content for name, content in agent.files().items() if name != "guard/last.json"} == whole, limit
+        assert agent.status()["last"]["outcome"] == "confirmed"
+        assert everything(agent.node) == new
+
+
+@pytest.mark.slow
+def test_the_files_of_a_rollback_that_was_killed_at_its_end_are_removed(nft_agent: Agent) -> None:
+    agent = nft_agent
+    prepare(agent)
+    configurations = applied(agent)
+    agent.armed()
+    change(agent)
+    left = {path: path.read_bytes() for path in (*agent.folder.glob("pending/*"), agent.folder / "guard/snapshot.json")}
+    agent.ok("roll-back", "--run", "run-1")
+    for path, content in left.items():
+        path.write_bytes(content)
+    agent.ok("restore")
+    assert applied(agent) == configurations
+    assert_no_guard_files(agent)
+
+
+@pytest.mark.slow
+def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_one(
+        nft_agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import rollback, timer
+
+    agent = nft_agent
+    old = prepare(agent)
+    configurations = applied(agent)
+    agent.install()
+    monkeypatch.setattr(timer, "start", lambda *_arguments: None)
+
+    def arm(limit: int) -> None:
+        steps_until(limit, lambda: rollback.arm(agent.state, "run-1", 5, str(agent.sent), "tests", 10), monkeypatch)
+
+    for limit in range(8):
+        agent.node.run_inside(functools.partial(arm, limit))
+        status = agent.status()
+        if status["guard"]:
+            path = agent.folder / "guard/armed.json"
+            path.write_text(json.dumps({**json.loads(path.read_text()), "deadline": time.time() - 100}))
+        result = agent.armed("run-2")
+        assert bool(result["warnings"]) is bool(status["guard"])
+        agent.guard("rolled_back", "run-2")
+        assert everything(agent.node) == old
+        assert applied(agent) == configurations
+        assert_no_guard_files(agent)
+
+
+@pytest.mark.slow
+def test_a_rollback_waits_for_the_tools_of_a_killed_run(nft_agent: Agent, shims: Shims) -> None:
+    agent = nft_agent
+    old = prepare(agent)
+    agent.armed()
+    hold_restore(shims, "nft")
+    arguments = {**NEW, **agent.options, "guard": "run-1", "environment": shims.environment}
+    group = start(lambda: agent.node.module(**arguments))
+    wait_until((shims.folder / "started").exists, "the run writes")
+    # Kill only the run, not the tool that it has started.
+    for process in [*children(group), group]:
+        os.kill(process, signal.SIGKILL)
+    os.waitpid(group, 0)
+    assert not (shims.folder / "done").exists()
+    assert everything(agent.node) == old
+    # A rollback that does not wait would end within this time.
+    threading.Timer(2, (shims.folder / "go").touch).start()
+    agent.ok("roll-back", "--run", "run-1")
+    assert (shims.folder / "done").exists()
+    assert everything(agent.node) == old
+    assert_no_guard_files(agent)
+
+
+def children(process: int) -> list[int]:
+    """Return the child processes."""
+    return [int(word) for word in Path(f"/proc/{process}/task/{process}/children").read_text().split()]

@@ -1,0 +1,75 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A run notices objects that are older than those of the node."""
+
+from __future__ import annotations
+
+import json
+from contextlib import ExitStack
+
+import pytest
+from support.networks.reviewed_site import Site
+from support.samples.builders import endpoint_slice, service
+
+OLDER, NOT_SHOWN = "older than those of the node's last run", "did not show that these objects are older"
+ONE = "--limit=node1"
+
+
+def export(site, pod, version):
+    site.export(pod=pod)
+    cluster = site.fleet.read("cluster.json")
+    for number, item in enumerate(cluster["items"]):
+        item["metadata"].update(uid=f"uid-{number}", resourceVersion=str(100 * version + number))
+    site.fleet.write("cluster.json", cluster)
+
+
+@pytest.fixture(params=["role", "apply"])
+def site(request, tmp_path):
+    with ExitStack() as stack:
+        yield Site(stack, tmp_path, request.param)
+
+
+@pytest.mark.slow
+def test_a_pinned_run_goes_back_only_if_its_plan_has_shown_that(site):
+    edit = {"nodenet_current_endpoints": True, "kube_nat_masquerade_all": True}
+    export(site, pod=5, version=2)
+    assert OLDER not in site.review(ONE, **edit).ok().flat
+    export(site, pod=6, version=3)
+    site.write(ONE, nodenet_dir="colleague").ok()
+    export(site, pod=5, version=2)
+    assert site.is_refused(NOT_SHOWN, ONE, nodenet_plan=site.plan, **edit)
+    site.review(ONE, **edit).ok()
+    assert any(OLDER in warning["text"] for warning in site.fleet.read(site.plan)["warnings"])
+    export(site, pod=5, version=1)
+    site.write(ONE, nodenet_plan=site.plan, **edit).ok()
+    assert site.hosts_with("10.244.1.6") == []
+    export(site, pod=5, version=9)
+    assert not site.write(ONE, nodenet_plan=site.plan, **edit).ok().changed()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("site", ["apply"], indirect=True)
+def test_a_saved_snapshot_keeps_its_versions_and_a_rollback_restores_those_of_the_node(site):
+    export(site, pod=6, version=2)
+    site.review(ONE).ok()
+    export(site, pod=5, version=3)
+    site.write(ONE).ok()
+    export(site, pod=7, version=1)
+    assert OLDER in site.write(ONE).ok().flat
+    site.fleet.run("metal.nodenet.rollback", ONE).ok()
+    assert site.is_refused(NOT_SHOWN, ONE, nodenet_plan=site.plan, nodenet_planned_input=True)
+
+
+@pytest.mark.parametrize("is_inline", [True, False], ids=["inline", "remote_src"])
+def test_the_node_compares_objects_that_the_controller_has_not_read(nft_node, tmp_path, is_inline):
+    def warns(version):
+        pods = endpoint_slice(f"10.244.1.{version}")
+        pods["metadata"].update(uid="a", resourceVersion=str(version))
+        (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": [service(), pods]}))
+        objects = ({"services": [service()], "endpoint_slices": [pods]} if is_inline
+                   else {"cluster": str(tmp_path / "cluster.json"), "remote_src": True, "allow_empty": True})
+        return OLDER in json.dumps(nft_node.module(**objects, remember=True, state_dir=str(tmp_path / "state")))
+
+    # After one run with a restored etcd, its versions count.
+    assert [warns(version) for version in (8, 9, 5, 6)] == [False, False, True, False]

@@ -1,0 +1,260 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""``cluster_snapshot`` in playbooks. Invalid input stops the play before it changes a node."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
+from support.harness.node import Node, node
+from support.harness.playbooks import PlaybookRun, changed, failure, run_plays
+from support.samples.builders import endpoint_slice, service
+
+SNAPSHOT, MODULE = "metal.nodenet.cluster_snapshot", "metal.nodenet.kube_nat_chains"
+RUN_MODULE = {MODULE: {"cluster": "{{ snapshot.path }}", "node_name": "node-1"}}
+POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "pods"},
+        "spec": {"cidr": "10.96.0.0/16"}}
+
+
+#: Changed tasks of a run that creates a snapshot and writes the result to a file.
+ONCE = {"node-1": 2}
+
+
+@pytest.fixture(scope="module")
+def nodes() -> Iterator[dict[str, Node]]:
+    with node("nft") as one, node("nft") as two:
+        yield {"node-1": one, "node-2": two}
+
+
+def services(count: int, start: int = 0) -> list[dict[str, Any]]:
+    return [service(f"web-{number}", clusterIP=f"10.96.{number >> 8 & 255}.{number & 255}")
+            for number in range(start, start + count)]
+
+
+def listed(*items: Any) -> bytes:
+    return json.dumps({"apiVersion": "v1", "kind": "List", "items": items}).encode()
+
+
+def exported(count: int, *items: Any) -> bytes:
+    """Return a file with this number of services, and with an EndpointSlice, which every cluster has."""
+    return listed(*services(count), endpoint_slice("10.244.1.5"), *items)
+
+
+def snapshot(**arguments: Any) -> dict[str, Any]:
+    return {SNAPSHOT: {"dest": "snapshots", **arguments}, "run_once": True, "register": "snapshot"}
+
+
+def run(folder: Path, hosts: dict[str, Node], *flags: str, then: list[dict[str, Any]] | None = None,
+        **arguments: Any) -> PlaybookRun:
+    arguments.setdefault("dest", str(folder / "snapshots"))
+    if not {"objects", "api"} & set(arguments):
+        arguments.setdefault("file", "cluster")
+    tasks = [snapshot(**arguments), *([RUN_MODULE] if then is None else then),
+             {"ansible.builtin.copy": {"content": "{{ snapshot }}", "dest": str(folder / "result.json")},
+              "run_once": True, "delegate_to": "localhost", "check_mode": False}]
+    return run_plays(folder, [{"hosts": "all", "tasks": tasks}], hosts, "-vv", *flags)
+
+
+def result(folder: Path) -> dict[str, Any]:
+    found: dict[str, Any] = json.loads((folder / "result.json").read_text())
+    return found
+
+
+@pytest.mark.slow
+def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(listed(*services(3), endpoint_slice("10.244.1.5"), POOL,
+                                              {"kind": "Secret", "metadata": {"name": "x"}, "data": "hidden"}))
+    done = run(tmp_path, nodes, "--check", overlaps="warn")
+    assert changed(done)["node-2"] == 1
+    assert "nodenet: reducing" not in done.stdout
+    assert done.stdout.count("was sent") == 2
+    found = result(tmp_path)
+    path = Path(found["path"])
+    assert path.name == f"cluster-{found['sha256']}.json.gz"
+    assert (path.stat().st_mode & 0o777, path.parent.stat().st_mode & 0o777) == (0o600, 0o700)
+    assert found["counts"] == {"Service": 3, "EndpointSlice": 1, "IPPool": 1}
+    assert (found["services"], found["lost_services"]) == (3, {"count": 0, "names": []})
+    assert "hidden" not in gzip.decompress(path.read_bytes()).decode()
+    assert found["source"] == str(tmp_path / "cluster")
+    assert found["calico"] is True
+    assert set(found) <= {"changed", "source", "path", "sha256", "counts", "services", "lost_services", "overlaps",
+                          "calico", "changes", "notes", "workloads", "failed", "warnings", "exception",
+                          "deprecations"}
+
+
+REFUSED = {
+    "absent": (None, "was not found"),
+    "empty file": (b"", "is empty"),
+    "truncated": (listed(*services(3))[:-30], "is not valid JSON"),
+    "truncated gzip": (gzip.compress(listed(*services(3)))[:-20], "cannot be read"),
+    "invalid JSON": (b'{"kind": "List", "items": [}', "is not valid JSON"),
+    "empty list": (listed(), "contains no Node and no Service and no EndpointSlice. To export all objects: kubectl get "
+                             "nodes,services,endpointslices -A -o yaml"),
+    "services only": (listed(*services(3)), "contains no Node and no EndpointSlice. To export all objects: kubectl"),
+    "a table": (b"NAME   TYPE        CLUSTER-IP   PORT(S)   AGE\nweb    ClusterIP   10.96.0.1    80/TCP    5d\n",
+                "is a table, as kubectl get prints it by default. Add -o yaml"),
+    "no service left": (listed(endpoint_slice("10.0.0.1")), "allow_empty"),
+    "a key twice in YAML": (b"kind: List\nitems:\n- kind: Service\n  kind: Service\n", "key 'kind' appears twice"),
+    "an object without a name": (listed(service(), {"kind": "Service", "metadata": {}}), "has no metadata.name"),
+    "not an object": (listed(service(), "text"), "items[1] is not an object"),
+}
+
+
+@pytest.mark.parametrize("kind", REFUSED)
+@pytest.mark.sampled(every=4)
+def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Node], tmp_path: Path, kind: str) -> None:
+    content, expected = REFUSED[kind]
+    if content is not None:
+        (tmp_path / "cluster").write_bytes(content)
+    done = run(tmp_path, nodes)
+    assert expected in failure(done)
+    assert f"TASK [{MODULE}]" not in done.stdout
+    assert not list((tmp_path / "snapshots").glob("*"))
+    assert not (tmp_path / "state").exists()
+
+
+@pytest.mark.slow
+def test_many_lost_services_stop_the_play_each_time(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(exported(10))
+    assert changed(run(tmp_path, nodes, then=[])) == ONCE
+    (tmp_path / "cluster").write_bytes(exported(5))
+    for _time in range(2):
+        done = run(tmp_path, nodes)
+        assert ("5 of 10 services are missing since the last snapshot: default/web-5, default/web-6, default/web-7, "
+                "default/web-8, default/web-9. If this is expected, increase max_service_loss_percent (20)"
+                ) in failure(done)
+        assert f"TASK [{MODULE}]" not in done.stdout
+    assert len(list((tmp_path / "snapshots").glob("cluster-*"))) == 1
+    assert changed(run(tmp_path, nodes, then=[], max_service_loss_percent=50)) == ONCE
+    assert result(tmp_path)["lost_services"]["count"] == 5
+    (tmp_path / "cluster").write_bytes(exported(4))
+    assert changed(run(tmp_path, nodes, then=[])) == ONCE
+    assert result(tmp_path)["lost_services"] == {"count": 1, "names": ["default/web-4"]}
+
+
+@pytest.mark.slow
+def test_check_mode_does_not_accept_the_services(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(exported(10))
+    changed(run(tmp_path, nodes, then=[]))
+    (tmp_path / "cluster").write_bytes(exported(8))
+    for _time in range(2):
+        changed(run(tmp_path, nodes, "--check", then=[]))
+        assert result(tmp_path)["lost_services"]["count"] == 2
+        assert os.path.exists(result(tmp_path)["path"])
+
+
+def test_an_invalid_file_with_the_last_services_is_reported(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(exported(1))
+    (tmp_path / "snapshots").mkdir(mode=0o700)
+    (tmp_path / "snapshots" / "last.json").write_text('{"services": [')
+    assert "last.json cannot be read" in failure(run(tmp_path, nodes))
+
+
+@pytest.mark.parametrize("spoil", [lambda folder: folder.chmod(0o777), lambda folder: folder.chmod(0o770),
+                                   lambda folder: os.chown(folder, 1234, 1234)])
+def test_a_directory_that_others_can_write_to_is_refused(nodes: dict[str, Node], tmp_path: Path,
+                                                         spoil: Callable[[Path], None]) -> None:
+    (tmp_path / "cluster").write_bytes(exported(1))
+    (tmp_path / "snapshots").mkdir(mode=0o700)
+    spoil(tmp_path / "snapshots")
+    assert "other users can write to" in failure(run(tmp_path, nodes))
+
+
+@pytest.mark.slow
+def test_a_file_that_cannot_be_written_is_reported(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(exported(1))
+    changed(run(tmp_path, nodes, then=[]))
+    path = Path(result(tmp_path)["path"])
+    path.unlink()
+    path.mkdir()
+    assert f"dest: {path}: Is a directory" in failure(run(tmp_path, nodes))
+
+
+def test_old_snapshots_are_removed(nodes: dict[str, Node], tmp_path: Path) -> None:
+    for number in range(1, 8):
+        (tmp_path / "snapshots").mkdir(mode=0o700, exist_ok=True)
+        (tmp_path / "snapshots" / f"cluster-{number:064x}.json.gz").write_bytes(b"")
+        os.utime(tmp_path / "snapshots" / f"cluster-{number:064x}.json.gz", (number, number))
+    (tmp_path / "cluster").write_bytes(exported(1))
+    changed(run(tmp_path, nodes, then=[]))
+    remaining = {path.name for path in (tmp_path / "snapshots").glob("cluster-*")}
+    newest = {f"cluster-{number:064x}.json.gz" for number in range(4, 8)}
+    assert remaining == newest | {os.path.basename(result(tmp_path)["path"])}
+
+
+@pytest.mark.slow
+def test_overlaps_fail_by_default(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(exported(1, POOL))
+    options = {"service_cidrs": ["10.96.0.0/12"], "then": []}
+    said = failure(run(tmp_path, nodes, **options))
+    text = "pool 10.96.0.0/16 (IPPool pods) is inside service CIDR 10.96.0.0/12 (service_cidrs[0])"
+    assert text in said
+    warned = run(tmp_path, nodes, overlaps="warn", **options)
+    assert changed(warned) == ONCE
+    assert text in warned.flat
+    assert result(tmp_path)["overlaps"] == [text]
+    # Only the task that writes the result changes something.
+    assert changed(run(tmp_path, nodes, overlaps="ignore", **options)) == {"node-1": 1}
+    assert result(tmp_path)["overlaps"] == []
+
+
+@pytest.mark.slow
+def test_objects_and_select(nodes: dict[str, Node], tmp_path: Path) -> None:
+    objects = [*services(3), endpoint_slice("10.244.1.5")]
+    done = run(tmp_path, nodes, "--check", objects=objects, select={"Service": "metadata.name != 'web-1'"})
+    assert changed(done)["node-2"] == 1
+    assert result(tmp_path)["counts"] == {"Service": 2, "EndpointSlice": 1}
+
+
+def test_exactly_one_source_is_required(nodes: dict[str, Node], tmp_path: Path) -> None:
+    assert "mutually exclusive" in failure(run(tmp_path, nodes, objects=[], file="cluster"))
+    assert "one of the following is required" in failure(
+        run_plays(tmp_path, [{"hosts": "all", "tasks": [{SNAPSHOT: {"dest": str(tmp_path)}}]}], nodes))
+
+
+def test_templates_in_objects_are_not_evaluated(nodes: dict[str, Node], tmp_path: Path) -> None:
+    evil = "{{ lookup('ansible.builtin.pipe', 'touch " + str(tmp_path / "pwned") + "') }}"
+    for name in ({"name": evil}, {"namespace": evil}):
+        (tmp_path / "cluster").write_bytes(exported(3, service(**name)))
+        said = failure(run(tmp_path, nodes, then=[]))
+        assert "lookup('ansible.builtin.pipe'" in said
+        assert "of a Kubernetes object" in said
+    assert not (tmp_path / "pwned").exists()
+
+
+@pytest.mark.slow
+def test_a_modified_snapshot_is_refused(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(exported(1))
+    changed(run(tmp_path, nodes, then=[]))
+    path = Path(result(tmp_path)["path"])
+    path.write_bytes(gzip.compress(exported(2)))
+    done = run_plays(tmp_path, [{"hosts": "all", "tasks": [{MODULE: {"cluster": str(path)}}]}], nodes)
+    assert "was modified: its SHA-256 is" in failure(done)
+
+
+@pytest.mark.slow
+def test_ten_thousand_services(nodes: dict[str, Node], tmp_path: Path) -> None:
+    slices = [endpoint_slice(f"10.{128 + (number >> 16)}.{number >> 8 & 255}.{number & 255}",
+                             name=f"web-{number}", service_name=f"web-{number}")
+              for number in range(10000)]
+    (tmp_path / "cluster").write_bytes(listed(*services(10000), *slices))
+    done = run(tmp_path, {"node-1": nodes["node-1"]}, "--check")
+    assert changed(done) == {"node-1": 3}
+    assert result(tmp_path)["services"] == 10000
+    assert os.path.getsize(result(tmp_path)["path"]) < 2_000_000
+
+
+def test_the_documented_examples_use_existing_options() -> None:
+    for example in yaml.safe_load(cluster_snapshot.EXAMPLES):
+        name = next(key for key in example if key.startswith("metal.nodenet."))
+        if name == SNAPSHOT:
+            assert set(example[name]) <= set(yaml.safe_load(cluster_snapshot.DOCUMENTATION)["options"])

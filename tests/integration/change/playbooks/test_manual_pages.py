@@ -1,0 +1,98 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Pages of the manual run as written. ``support/harness/manual_page.py`` describes the marks of their blocks.
+
+With ``NODENET_REFRESH=1``, the real output replaces each block of output that is wrong. Shorten it with ``...`` then.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from support.harness.fleet import TOP
+from support.harness.manual_page import blocks_of, matches, with_outputs, wrong_outputs
+from support.networks.reviewed_site import Site
+
+PAGES = [
+    "preview.md",
+    "tutorial.md",
+]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("name", PAGES)
+def test_the_page_runs_as_written(name, tmp_path):
+    path = TOP / "docs" / name
+    page = path.read_text(encoding="utf-8")
+    wrong = wrong_outputs(page, tmp_path)
+    if os.environ.get("NODENET_REFRESH"):
+        path.write_text(with_outputs(page, wrong), encoding="utf-8")
+    else:
+        assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_the_guide_runs_as_written(tmp_path):
+    names = ["README.md", *(f"docs/guide/{name}.md" for name in ("modules", "role", "review", "recipes"))]
+    pages = "".join((TOP / name).read_text(encoding="utf-8") for name in names)
+    wrong = wrong_outputs(f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh -->\n{pages}", tmp_path)
+    assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
+    environment = {**os.environ, "TMPDIR": str(tmp_path)}
+    printed = subprocess.run([TOP / "tests/tools/check.sh", "demo"], env=environment,
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    lines = printed.stdout.splitlines()
+    assert printed.returncode == 0 and len(lines) <= 150, printed.stdout
+    assert "blocked range 203.0.113.0/24" in Path(lines[-1]).read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_the_exit_codes_of_the_guide(tmp_path):
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, "role")
+        site.export(without=["shop/cart"])
+        assert "LOSS" in site.review().ok().stdout
+        assert site.review(node_refuse=["losses"]).code == 2
+        site.fleet.nodes["node2"].close()
+        stack.callback(site.fleet.nodes["node2"].open)
+        assert site.review().code == 4
+        assert site.review(node_refuse=["losses"]).failed("Losses are refused").code == 4
+
+
+def test_each_page_with_marked_blocks_is_listed():
+    marked = {path.name for path in (TOP / "docs").glob("*.md") if blocks_of(path.read_text(encoding="utf-8"))}
+    assert marked == set(PAGES)
+
+
+@pytest.mark.parametrize(("expected", "is_right"), [
+    ("a 1\nb\nc\n", True), ("...\nb\n...\n", True), ("a ...\n...\nb\nc\n", True),
+    ("a 1\nc\n", False), ("...\nb\n", False), ("...\nc\n...\nb\n...\n", False), ("a\n...\n", False)])
+def test_only_dots_stand_for_omitted_output(expected, is_right):
+    assert matches(expected, "\na 1\nb  \nc\n") == is_right
+
+
+def _page(commands, mark="run"):
+    return (f"<!-- file: a/b -->\n```\nit's\n```\n<!-- {mark} -->\n```sh\n{commands}\n```\n"
+            "<!-- output -->\n```\nold\n```\n")
+
+
+def test_a_wrong_output_is_found_and_can_be_replaced(tmp_path):
+    page = "<!-- setup: FILE=a/b -->\n" + _page("cat $FILE\nfalse", "run: fails")
+    assert with_outputs(page, wrong_outputs(page, tmp_path)) == page.replace("old", "it's")
+
+
+@pytest.mark.parametrize("page", [_page("false\necho old"), _page("echo old", "run: fails")], ids=["fails", "succeeds"])
+def test_an_unexpected_exit_code_fails_the_page(page, tmp_path):
+    with pytest.raises(AssertionError, match="has stopped at these commands"):
+        wrong_outputs(page, tmp_path)

@@ -1,0 +1,131 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A plan pins the variables of its window, the modules and their options. A refusal names what differs."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
+    VARIABLES,
+    variables_of,
+)
+from support.harness.fleet import Fleet, cluster, make_nodes
+
+PLAN = {"nodenet_plan": ".nodenet/plan.json"}
+PROBE = {"name": "always", "command": ["true"]}
+TASKS = [{"name": "Check", "ansible.builtin.assert": {"that": "true"}}]
+MAPPING = {"external": "198.51.100.10", "internal": "10.244.1.10"}
+POOL = {"cidr": "10.244.0.0/16", "masquerade": True}
+BASE = {"nodenet_cluster_file": "cluster.json", "node_prerequisites": False, "node_persistence": False,
+        "node_families": ["ipv4"]}
+REFUSALS = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
+WINDOW = {"nodenet_strict": True, "nodenet_probes": [PROBE], "nodenet_probe_tasks": "tasks.yml",
+          "node_expect": [{"from": "nodes", "to": "127.0.0.1:22"}],
+          **dict.fromkeys(REFUSALS, ["dropped"])}
+CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [MAPPING], "calico_nat_masq_pools": [POOL],
+          "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"], "calico_nat_host_ips": False}
+#: Another value for each variable that must stop the run.
+CHANGED = {"nodenet_strict": False, "nodenet_serial": "100%", "nodenet_commit_confirm": False,
+           "nodenet_commit_confirm_timeout": 600, "nodenet_probes": [{**PROBE, "command": ["echo"]}],
+           "nodenet_probe_tasks": "other/tasks.yml", "nodenet_current_endpoints": True,
+           "nodenet_proposed": "cluster.json", "nodenet_proposed_deletions": "cluster.json",
+           "nodenet_proposed_base": "cluster.json", "nodenet_proposed_namespace": "store", "node_expect": [],
+           **dict.fromkeys(REFUSALS, ["rejected"])}
+
+
+def planned_fleet(folder, hosts, **variables):
+    fleet = Fleet(folder, make_nodes(hosts), **BASE, **variables)
+    try:
+        fleet.write("cluster.json", cluster(["10.244.1.5"]))
+        fleet.write("tasks.yml", TASKS)
+        (folder / "other").mkdir()
+        fleet.write("other/tasks.yml", [])
+        fleet.playbook("plan").ok()
+        yield fleet
+    finally:
+        for node in fleet.nodes.values():
+            node.close()
+
+
+@pytest.fixture(scope="module")
+def window(tmp_path_factory):
+    """Two nodes with a plan that has all protections. No test changes them."""
+    yield from planned_fleet(tmp_path_factory.mktemp("window"), ["node1", "node2"], **WINDOW)
+
+
+@pytest.fixture(scope="module")
+def calico(tmp_path_factory):
+    """One node with a plan for four modules. No test changes it."""
+    yield from planned_fleet(tmp_path_factory.mktemp("calico"), ["node1"], **CALICO)
+
+
+def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
+    of_apply = variables_of("apply")
+    assert {name for name in of_apply if not VARIABLES[name].harmless} == CHANGED.keys()
+    assert {name for name, variable in VARIABLES.items() if variable.pin} == CHANGED.keys()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", CHANGED)
+def test_a_changed_variable_stops_the_run_with_its_name(window, name):
+    run = window.playbook("apply", **PLAN, **{name: CHANGED[name]}).failed("2 nodes: 2 not reached")
+    assert any(f"{name}{follower}" in run.flat for follower in (" was planned", " no longer", " is set", ": "))
+    assert ":KUBE-" not in json.dumps(window.saves())
+
+
+@pytest.mark.slow
+def test_harmless_variables_and_more_protection_are_accepted(window):
+    harmless = {"nodenet_hosts": "nodes", "nodenet_slice": True, "nodenet_cluster_file": None,
+                "nodenet_cluster_objects": cluster(["10.244.1.5"])["items"], "nodenet_allow_empty": True,
+                "nodenet_max_service_loss_percent": 100, "nodenet_service_cidrs": ["10.96.0.0/12"],
+                "nodenet_node_networks": ["192.0.2.0/24"], "nodenet_overlaps": "ignore", "nodenet_node_timeout": 100,
+                "nodenet_dir": "other"}
+    safer = {"nodenet_serial": 1, "nodenet_commit_confirm_timeout": 60, "nodenet_refuse": ["losses", "dropped"],
+             "nodenet_probes": [{"name": "more", "command": ["echo"]}, PROBE]}
+    assert window.playbook("apply", "--check", **PLAN, **harmless, **safer).ok().changed("node2")
+
+
+@pytest.mark.slow
+def test_a_changed_object_is_named(window):
+    window.write("other/cluster.json", cluster(["10.244.1.5"], services=2))
+    window.playbook("apply", **PLAN, nodenet_cluster_file="other/cluster.json").failed(
+        "The input has changed since the plan: Service default/web1 is new", "Make a new plan")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("variables", "messages"), [
+    ({"calico_nat_floating_ip_mappings": [{**MAPPING, "internal": "10.244.1.11"}],
+      "calico_nat_masq_pools": [{**POOL, "masquerade": False}], "calico_nat_service_loop_block_cidrs": ["10.0.0.0/8"]},
+     ["floating IP 198.51.100.10 was planned for 10.244.1.10, and is now for 10.244.1.11",
+      "node1: pool 10.244.0.0/16 was planned with masquerading, and is now without masquerading",
+      "blocked range 10.96.0.0/12 was planned with drop, and is now missing"]),
+    ({"calico_nat_floating_ip": False, "calico_nat_host_ips": True, "kube_nat_masquerade_all": True},
+     ["floating_ip was switched off after the plan", "calico_host_ips was switched on after the plan",
+      "kube_nat_masquerade_all has changed since the plan, from not set to true"]),
+    # The module then has nothing to change, as on a node that already has the planned state.
+    ({"calico_nat_state": "absent"}, ['floating_ip: calico_nat_state has changed since the plan, from "present"'])])
+def test_a_refusal_names_what_differs(calico, variables, messages):
+    calico.playbook("apply", **PLAN, **variables).failed(*messages, "1 node: 1 refused")
+    assert ":KUBE-" not in json.dumps(calico.saves())
+
+
+@pytest.mark.slow
+def test_an_older_plan_pins_only_changes(calico):
+    old = {key: value for key, value in calico.read(PLAN["nodenet_plan"]).items() if key != "pins"}
+    variables = {"nodenet_plan": str(calico.write("old.json", {**old, "plan_format": 4}))}
+    calico.playbook("apply", "--check", **variables, nodenet_commit_confirm=False).ok()
+    calico.playbook("apply", **variables, calico_nat_floating_ip=False).failed("floating_ip was switched off")
+
+
+@pytest.mark.slow
+def test_the_plan_shows_the_batches_of_the_first_host_also_outside_the_limit(tmp_path, nft_node):
+    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2", "node3"), nft_node), **BASE, nodenet_serial=1)
+    fleet.write("cluster.json", cluster(["10.244.1.5"]))
+    (tmp_path / "host_vars").mkdir()
+    fleet.write("host_vars/node1.yml", {"nodenet_serial": "{{ all_at_once }}", "all_at_once": "100%"})
+    fleet.playbook("plan", "--limit=!node1").ok()
+    assert "- Batches: 100%\n" in (tmp_path / ".nodenet/plan.md").read_text()
+    assert fleet.playbook("apply", "--check", "--limit=!node1", **PLAN).ok().text.count("PLAY [Apply]") == 1

@@ -1,0 +1,221 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The roles end with the summary of a plan, and refuse losses on its decision."""
+
+from __future__ import annotations
+
+import random
+import re
+import subprocess
+from contextlib import ExitStack
+
+import pytest
+import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import misspelled
+from fuzz.budget import sample_size
+from support.generators.random_windows import Inventory
+from support.harness.fleet import Fleet
+from support.harness.playbooks import PlaybookRun, run_playbook
+from support.networks.change_window import FLOATING, POOL, Window
+from support.networks.window_network import NODES, WindowNetwork
+
+pytestmark = pytest.mark.slow
+MOVES = f"floating IP {FLOATING}: node1 → node2"
+NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
+REFUSES = {"node_refuse": ["losses"]}
+
+
+@pytest.fixture
+def window(tmp_path):
+    with ExitStack() as stack:
+        yield Window(stack, tmp_path, "iptables")
+
+
+def site(fleet, *options, play=None, **variables):
+    play = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], **(play or {})}
+    return run_playbook(fleet.folder, str(fleet.write("site.yml", [play])), *options, environment={
+        "ANSIBLE_PIPELINING": "True", "ANSIBLE_SHOW_CUSTOM_STATS": "True"}, **variables)
+
+
+def summaries(run):
+    """Return the lines of each summary: the entries, failures and warnings, and the number of nodes."""
+    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:\d+ edits?.*\n)?\d+ nodes?: .*)"
+    return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(pattern, run.stdout)]
+
+
+def set_host(fleet, host, **variables):
+    inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
+    inventory["all"]["children"]["nodes"]["hosts"][host].update(variables)
+    fleet.write("inventory.yml", inventory)
+
+
+def set_window(window, floating_hosts, **variables):
+    window.set(floating_hosts, node_cluster="cluster.json", **variables)
+
+
+def test_the_role_shows_and_saves_the_summary_of_a_plan(window):
+    set_window(window, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
+               calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
+    run = site(window.fleet, "--check", "--diff", nodenet_dir="saved", **REFUSES)
+    run.failed("Losses are refused: blocked range 203.0.113.0/24")
+    [summary] = summaries(run)
+    assert [summary] == summaries(window.fleet.playbook("plan").ok())
+    assert "What changes for connections" not in run.stdout
+    assert "+-A cali-cidr-block" in run.stdout
+    saved = window.fleet.folder / "saved"
+    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md", "review.xml",
+                                                             "snapshots"]
+    assert window.fleet.read("saved/review.json")["entries"] == window.fleet.read(".nodenet/plan.json")["entries"]
+    counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
+    assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",
+                      "nodenet_review_failed_hosts": "0"}
+    # AWX passes them to later jobs as variables.
+    assert not list(misspelled(counts))
+
+
+def test_a_real_run_refuses_losses_as_the_summary_does(window):
+    fleet = window.fleet
+    before = fleet.saves()
+    set_window(window, [], calico_nat_masq_pools=[POOL, NEW_POOL], node_prerequisites=True,
+               prerequisites_sysctl_file=str(fleet.folder / "sysctl.conf"), prerequisites_install=False,
+               prerequisites_br_netfilter=False)
+    set_host(fleet, "node1", **REFUSES)
+    run = site(fleet).failed(f"Losses are refused: floating IP {FLOATING} (red in the summary)")
+    assert run.count("failed") == dict.fromkeys(fleet.nodes, 1)
+    assert (run.changed(), fleet.saves(), (fleet.folder / "sysctl.conf").exists()) == (False, before, False)
+    # Alone, node1 loses the floating IP. The host that takes it over refuses nothing.
+    set_window(window, ["node2"])
+    set_host(fleet, "node1", **REFUSES)
+    run = site(fleet).ok()
+    assert run.count("changed") == {"node1": 1, "node2": 1, "node3": 0}
+    assert summaries(run)[0][0] == f"~ {MOVES}"
+    assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
+
+
+def test_all_batches_have_one_summary_that_names_the_failed_hosts(window):
+    set_window(window, ["node2"], **REFUSES)
+    set_host(window.fleet, "node1", kube_nat_masquerade_bit=99)
+    include = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
+    run = site(window.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
+    [summary] = summaries(run)
+    assert summary[0] == f"+ floating IP {FLOATING} node2"
+    assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(summary))
+    assert summary[-1] == "3 nodes: 1 to change, 1 unchanged, 1 failed"
+    assert '"nodenet_review_failed_hosts": 1' in run.stdout
+
+
+@pytest.mark.parametrize("keywords", [{"serial": 1}, {"strategy": "free"}], ids=["serial", "free"])
+def test_a_floating_ip_moves_across_batches(window, keywords):
+    fleet, warning = window.fleet, "cannot judge the losses of all hosts before its first write"
+    set_window(window, ["node2"], node_kube_nat=False, **REFUSES)
+    [summary] = summaries(site(fleet, "--check", play=keywords).ok())
+    assert summary[0] == f"~ {MOVES}"
+    if "serial" in keywords:
+        site(fleet, play=keywords).failed(f"With serial, this run {warning}", "tasks_from: review")
+    play = {"hosts": "nodes", "gather_facts": False}
+    review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
+    plays = [{**play, "tasks": [review]}, {**play, **keywords, "roles": ["metal.nodenet.node"]}]
+    run = fleet.run(str(fleet.write("both.yml", plays))).ok()
+    assert warning not in run.flat
+    assert run.count("changed") == {"node1": 1, "node2": 1, "node3": 0}
+    assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
+
+
+@pytest.mark.parametrize(("typo", "error"), [
+    ({"calico_nat_floating_ip": "ture"}, "calico_nat_floating_ip: 'ture' is neither true nor false"),
+    ({"node_refues": ["losses"]}, "node_refues")], ids=["value", "name"])
+def test_a_first_play_never_passes_a_host_with_a_typo(window, typo, error):
+    set_window(window, [], node_kube_nat=False)
+    set_host(window.fleet, "node1", **typo)
+    review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
+    run = site(window.fleet, "--limit=node1,node2", play={"roles": [], "tasks": [review]}).failed(error)
+    assert summaries(run)[0][-1] == "2 nodes: 0 to change, 1 unchanged, 1 failed"
+
+
+def test_a_first_play_accepts_a_loss_by_name(window):
+    set_window(window, [], node_kube_nat=False, **REFUSES)
+    review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
+    play = {"hosts": "node1", "gather_facts": False}
+    both = [{**play, "tasks": [review]}, {**play, "roles": ["metal.nodenet.node"]}]
+    plays = str(window.fleet.write("both.yml", both))
+    window.fleet.run(plays, node_accept=["198.51.100.99"]).failed(f"_accept={FLOATING}", "'198.51.100.99' is accepted")
+    assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
+    run = window.fleet.run(plays, node_accept=[FLOATING]).ok()
+    assert summaries(run)[0][0].startswith(f"LOSS (accepted) - floating IP {FLOATING}")
+    assert FLOATING not in window.fleet.nodes["node1"].save("ipv4")
+
+
+def test_a_run_that_starts_at_a_task_warns_and_refuses_its_own_losses(window):
+    set_window(window, [], kube_nat_refuse=["losses"])
+    site(window.fleet, "--limit=node1", "--start-at-task=Manage service rules").failed("With --start-at-task", "refuse")
+    assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
+
+
+def test_a_last_batch_that_never_reaches_the_role_hides_no_loss(window):
+    set_window(window, [], node_kube_nat=False, **REFUSES)
+    end = {"ansible.builtin.meta": "end_host", "when": "inventory_hostname != 'node1'"}
+    run = site(window.fleet, "--check", play={"pre_tasks": [end]}).failed("Losses are refused")
+    assert summaries(run)[0][-1] == "1 node: 1 to change, 0 unchanged"
+    window.fleet.write("site.yml", [{**window.fleet.read("site.yml")[0], "serial": 1}])
+    # Only a process of its own runs Python's functions at its exit.
+    done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", "--check"], cwd=window.fleet.folder,
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    run = PlaybookRun(done.returncode, done.stdout, done.stderr).failed("Losses are refused")
+    assert (run.code, summaries(run)[0][-1]) == (2, "1 node: 1 to change, 0 unchanged")
+
+
+def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
+    set_window(window, ["node3"], calico_nat_refuse=["losses"], calico_nat_families=["ipv4"],
+               calico_nat_state_dir="{{ node_state_dir }}")
+    set_host(window.fleet, "node2", calico_nat_masq_pools=[{**POOL, "masquerade": False}])
+    role = {"role": "metal.nodenet.calico_nat", "when": "inventory_hostname != 'node1'"}
+    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16 (red")
+    [summary] = summaries(run)
+    assert summary[-1] == "2 nodes: 2 to change, 0 unchanged"
+    assert run.count("failed") == {"node1": 0, "node2": 1, "node3": 1}
+
+
+def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has_a_reason(window):
+    set_window(window, ["node2"], node_persistence=True, persistence_units="never", **REFUSES)
+    run = site(window.fleet, "--check", "--diff", "--skip-tags=calico_nat", "--limit=node1").ok()
+    assert summaries(run) == [["no connection changes on node1", "", "1 node: 1 to change, 0 unchanged"]]
+    assert "# The last-applied configuration changes" in run.stdout
+    assert "the node agent of this version is installed" in run.stdout
+
+
+def test_module_defaults_reach_modules_that_were_checked_ahead(window):
+    set_window(window, ["node1"])
+    defaults = {"metal.nodenet.calico_masq": {"nat_port_range": "40000:41000"}}
+    run = site(window.fleet, "--check", "--diff", "--limit=node1", play={"module_defaults": defaults}).ok()
+    assert "40000-41000" in run.stdout
+
+
+def set_inventory(fleet, inventory):
+    for host in NODES:
+        set_host(fleet, host, **{role_variables(module)[option][0]: None if value == "" else value
+                                 for module, options in inventory.options(host).items()
+                                 for option, value in options.items()})
+
+
+@pytest.mark.parametrize(("seed", "kind"), [(1, "iptables"), (2, "nftables")])
+@pytest.mark.seeded
+def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind):
+    chance = random.Random(seed)
+    with ExitStack() as stack:
+        network = WindowNetwork(stack)
+        fleet = Fleet(tmp_path, {host: network.hosts[host] for host in NODES}, node_calico_nat=True,
+                      node_prerequisites=False, node_persistence=False, calico_nat_host_ips=False, kube_nat_mode=kind,
+                      calico_nat_dataplane=kind)
+        set_inventory(fleet, Inventory())
+        site(fleet).ok()
+        for _window in range(sample_size(1, 2)):
+            inventory = Inventory()
+            edits = [inventory.edit(chance) for _edit in range(6)]
+            set_inventory(fleet, inventory)
+            planned, checked = fleet.playbook("plan", **REFUSES), site(fleet, "--check", "--diff", **REFUSES)
+            [summary] = summaries(planned)
+            assert summaries(checked) == [summary], edits
+            assert "edit" in summary[-2], "the summary has no edit"
+            assert bool(checked.code) == bool(planned.code) == summary[0].startswith("LOSS"), checked.text

@@ -1,0 +1,310 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A complete change with all playbooks, and the behaviour of apply.yml when something fails."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from support.fakes.foreign import foreign_part, load_foreign
+from support.harness.fleet import Fleet, cluster, make_nodes
+from support.harness.node import Node
+from support.harness.playbooks import PlaybookRun
+
+HOSTS = ["node1", "node2"]
+CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
+          "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}
+PLAN = {"nodenet_plan": ".nodenet/plan.json"}
+
+
+@pytest.fixture
+def fleet(tmp_path: Path) -> Iterator[Fleet]:
+    """Two nodes with rules of other programs, and a cluster with one service."""
+    nodes = make_nodes(HOSTS)
+    try:
+        for one in nodes.values():
+            set_up(one)
+        fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
+                      node_prerequisites=False, persistence_units="never")
+        fleet.write("cluster.json", cluster(["10.244.1.5"]))
+        yield fleet
+    finally:
+        for one in nodes.values():
+            one.close()
+
+
+def set_up(one: Node) -> None:
+    """Add an interface and rules of other programs."""
+    # No link-local addresses: they would appear some time later and change the node's addresses.
+    one.exec("sysctl", "-q", "-w", "net.ipv6.conf.default.addr_gen_mode=1")
+    one.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
+    load_foreign(one)
+
+
+def foreign(fleet: Fleet) -> dict[str, Any]:
+    """Return the rules of other programs on all hosts."""
+    return {host: {family: foreign_part(dump) for family, dump in dumps.items()}
+            for host, dumps in fleet.saves().items()}
+
+
+def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[str]:
+    """Run a command of the node agent."""
+    state = fleet.state_dir(host)
+    return subprocess.run(["ip", "netns", "exec", fleet.nodes[host].name, sys.executable,
+                           str(state / "agent/nodenet.pyz"), "--state-dir", str(state), command],
+                          capture_output=True, text=True, check=False)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
+    fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
+                        node_prerequisites=False, persistence_units="never")
+    start, before = foreign(fleet), fleet.saves()
+    # nodenet_plan may be set in the inventory, so plan must ignore it.
+    fleet.playbook("plan", **PLAN).ok()
+    assert fleet.saves() == before, "the plan wrote something"
+
+    applied = fleet.playbook("apply", **PLAN).ok()
+    assert applied.changed("node1") and applied.changed("node2")
+    assert applied.stdout.endswith("\n2 nodes: 2 changed\n")
+    text = fleet.nodes["node1"].save("ipv4")
+    for part in ("KUBE-SVC-", "cali-nat-outgoing", "cali-cidr-block"):
+        assert part in text
+    full = fleet.saves()
+    again = fleet.playbook("apply").ok()
+    assert not again.changed(), again.text
+    assert again.stdout.endswith("\n2 nodes: 2 unchanged\n")
+    assert fleet.saves() == full
+
+    # Apply another service, and roll back.
+    one_service = fleet.saves()
+    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+    fleet.playbook("plan").ok()
+    fleet.playbook("apply", **PLAN).ok()
+    assert fleet.saves() != one_service
+    rolled_back = fleet.playbook("rollback").ok()
+    assert rolled_back.changed("node1") and rolled_back.changed("node2")
+    assert rolled_back.stdout.endswith("\n2 nodes: 2 rolled back\n")
+    assert fleet.saves() == one_service
+
+    fleet.playbook("remove").ok()
+    left = "".join(text for dumps in fleet.saves().values() for text in dumps.values())
+    assert ":KUBE-" not in left and ":cali-" not in left
+    assert not any(fleet.state_dir(host).exists() for host in HOSTS)
+    assert foreign(fleet) == start
+    assert not fleet.playbook("remove").ok().changed()
+
+
+@pytest.mark.slow
+def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet) -> None:
+    fleet.playbook("plan").ok()
+    fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"]))
+    before = fleet.saves()
+    run = fleet.playbook("apply", **PLAN).failed("The input has changed since the plan", "No node was changed")
+    assert "TASK [Compare the node" not in run.stdout
+    assert fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_nodenet_planned_input_applies_the_cluster_file_of_the_plan(fleet: Fleet) -> None:
+    fleet.playbook("plan").ok()
+    fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"], services=2))
+    fleet.playbook("apply", **PLAN, nodenet_planned_input=True).ok()
+    for one in fleet.nodes.values():
+        rules = one.save("ipv4")
+        assert "10.244.1.5" in rules
+        assert "10.244.2.6" not in rules
+
+
+@pytest.mark.slow
+def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
+    fleet.role("kube_nat", kube_nat_cluster=str(fleet.folder / "cluster.json")).ok()
+    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+    fleet.playbook("plan").ok()
+    fleet.nodes["node2"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
+    before = fleet.saves()
+    fleet.playbook("apply", **PLAN).failed("expect_plan", "node2: not as planned")
+    assert fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_a_node_that_is_not_in_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
+    fleet.playbook("plan", "--limit", "node1").ok()
+    before = fleet.saves()
+    fleet.playbook("apply", **PLAN).failed("this node is not in .nodenet/plan.json", "node2: not as planned")
+    assert fleet.saves() == before
+    fleet.playbook("apply", "--limit", "node1", **PLAN).ok()
+
+
+def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> None:
+    before = foreign(fleet)
+    probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
+    run = fleet.playbook("apply", nodenet_probes=[probe]).failed("node1: ", "The node was rolled back.")
+    assert foreign(fleet) == before
+    assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
+    assert "rolled back node1 Run probe (command): never" in run.flat
+    assert run.stdout.endswith("\n2 nodes: 1 rolled back, 1 not reached\n")
+    # The canary failed, so apply must not connect to the second node.
+    assert "node2" not in run.stdout.partition("PLAY [Apply]")[2].partition("PLAY RECAP")[0]
+    # No guard is left that would prevent another run.
+    assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is None
+
+
+@pytest.mark.slow
+def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
+    name = fleet.nodes["node1"].name
+    elsewhere = f"{{{{ 'nodenet-test-none' if (nodenet_probe | default({{}})).tcp is defined else '{name}' }}}}"
+    probe = {"name": "over TCP", "tcp": {"host": "127.0.0.1", "port": 9}, "retries": 1, "delay": 1}
+    fleet.playbook("apply", "--limit", "node1", nodenet_probes=[probe], ansible_netns_name=elsewhere).failed(
+        "probe over TCP: node1 is unreachable", "The node was rolled back.")
+    assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
+
+
+@pytest.mark.slow
+def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fleet: Fleet) -> None:
+    name = fleet.nodes["node2"].name
+    elsewhere = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{name}' }}}}"
+    (fleet.folder / "probe.yml").write_text(yaml.safe_dump([{
+        "name": "Run a command", "ansible.builtin.command": "true",
+        "vars": {"ansible_netns_name": elsewhere}}]))
+    run = fleet.playbook("apply", nodenet_serial=[2], nodenet_probe_tasks="probe.yml")
+    run.failed("node1: the connection was lost", "2 nodes: 1 changed, 1 unreachable")
+    assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is not None
+    assert json.loads(agent(fleet, "node2", "status").stdout)["guard"] is None
+    fleet.playbook("rollback", "--limit", "node1").ok()
+    assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
+
+
+@pytest.mark.slow
+def test_apply_shows_diffs_and_removes_its_temporary_files(
+        fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
+    temporary = fleet.folder / "tmp"
+    temporary.mkdir()
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    fleet.playbook("plan").ok()
+    assert "+-A KUBE-SERVICES " in fleet.playbook("apply", "--diff", **PLAN).ok().stdout
+    assert list(temporary.glob("nodenet-*")) == []
+
+
+@pytest.mark.slow
+def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
+    (fleet.folder / "probe.yml").write_text(yaml.safe_dump([
+        {"name": "Create a file", "ansible.builtin.copy": {
+            "content": "{{ inventory_hostname }}", "dest": str(fleet.folder) + "/called-{{ inventory_hostname }}"}}]))
+    name = fleet.nodes["node1"].name
+    where = "test \"$(ip netns identify)\" = "
+    probes = [{"name": "from the node", "command": ["sh", "-c", f"{where} '{name}'"]},
+              {"name": "from the controller", "from": "controller", "command": ["sh", "-c", f"{where} ''"]}]
+    fleet.playbook("apply", "--limit", "node1", nodenet_probes=probes * 2, nodenet_probe_tasks="probe.yml").ok()
+    assert (fleet.folder / "called-node1").exists()
+
+
+@pytest.mark.slow
+def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
+    before = fleet.saves()
+    probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
+    run = fleet.playbook("apply", "--check", nodenet_probes=[probe]).ok()
+    assert run.changed("node1") and run.changed("node2")
+    assert fleet.saves() == before
+    assert not (fleet.state_dir("node1") / "guard").exists()
+
+
+@pytest.mark.slow
+def test_nodenet_commit_confirm_false_starts_no_guard(fleet: Fleet) -> None:
+    fleet.playbook("apply", nodenet_commit_confirm=False).ok()
+    assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
+    assert not (fleet.state_dir("node2") / "guard").exists()
+
+
+@pytest.mark.slow
+def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None:
+    fleet.playbook("apply").ok()
+    fleet.write("cluster.json", cluster([]))
+    before = fleet.saves()
+    refusal = "default/web0:http has the effect rejected"
+    fleet.playbook("plan", nodenet_refuse=["rejected"]).failed("no endpoints are left", refusal)
+    fleet.playbook("apply", nodenet_refuse=["rejected"]).failed(refusal)
+    assert fleet.saves() == before
+    fleet.playbook("apply", nodenet_refuse=["unmasqueraded"]).ok()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["kube_nat_refuse", "node_refuse"])
+def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, name: str) -> None:
+    fleet.nodes["node1"].module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True)
+    fleet.write("cluster.json", cluster([]))
+    fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, node_persistence=False,
+                        node_verifyy=True, kube_nat_state_dir=str(fleet.folder / "other"), **{name: ["rejected"]})
+    before = fleet.saves()
+    fleet.playbook("apply").failed("has the effect rejected", "Did you mean node_verify?",
+                                   "Set node_state_dir instead", "2 nodes: 2 refused")
+    assert fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) -> None:
+    def apply(next_cluster: dict[str, Any]) -> PlaybookRun:
+        replace = ["cp", str(fleet.write("next.json", next_cluster)), str(fleet.folder / "cluster.json")]
+        return fleet.playbook("apply", **variables, nodenet_probes=[{"name": "replace", "command": replace}])
+
+    for at, one in enumerate(fleet.nodes.values()):
+        one.module(cluster=[str(fleet.write("old.json", cluster([f"10.244.9.{at}"])))], remote_src=True)
+    variables = {**PLAN, "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True, "node_persistence": False,
+                 "nodenet_max_service_loss_percent": 50}
+    planned = fleet.playbook("plan", **variables).ok()
+    assert "kube_nat_masquerade_all: false → true" in planned.flat
+    assert "endpoints: default/web0:http moved on node[1-2]" in planned.flat
+    shutil.rmtree(fleet.folder / ".nodenet/snapshots")
+
+    before = fleet.saves()
+    apply(cluster(["10.244.1.5"], services=2)).failed("Service default/web1 is new", "1 changed, 1 not reached")
+    assert fleet.saves()["node2"] == before["node2"]
+    fleet.write("cluster.json", cluster(["10.244.1.6"]))
+    apply(cluster(["10.244.1.7"])).ok()
+    assert "10.244.1.6" in fleet.nodes["node1"].save("ipv4")
+    assert "10.244.1.7" in fleet.nodes["node2"].save("ipv4")
+
+    fleet.nodes["node2"].iptables("-t", "nat", "-F", "KUBE-POSTROUTING")
+    apply({}).failed("refused node2 kube_nat_chains: other changes than planned in KUBE-POSTROUTING")
+
+
+@pytest.mark.slow
+def test_an_unreachable_canary_stops_the_run(fleet: Fleet) -> None:
+    for prerequisites in (False, True):
+        fleet.playbook("apply", ansible_netns_name="nodenet-test-none", node_prerequisites=prerequisites).failed(
+            "2 nodes: 1 unreachable, 1 not reached")
+
+
+@pytest.mark.slow
+def test_a_later_play_reads_the_results_of_the_modules(fleet: Fleet) -> None:
+    check = {"ansible.builtin.assert": {"that": ["kube_nat_result.changed", "kube_nat_result.plan.chains.added > 0",
+                                                 "calico_nat_masq_result is skipped"]}}
+    site = fleet.write("site.yml", [{"import_playbook": "metal.nodenet.apply"},
+                                    {"hosts": "nodes", "gather_facts": False, "tasks": [check]}])
+    assert "All assertions passed" in fleet.run(str(site), "--limit", "node1").ok().stdout
+
+
+@pytest.mark.slow
+def test_the_batches_of_the_inventory_are_used(tmp_path, nft_node):
+    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_cluster_file="cluster.json",
+                  node_prerequisites=False, nodenet_serial=2)
+    fleet.write("cluster.json", cluster(["10.244.1.5"]))
+    assert fleet.playbook("apply", "--check").ok().text.count("PLAY [Apply]") == 1
+    assert fleet.playbook("apply", "--check", nodenet_serial=1).ok().text.count("PLAY [Apply]") == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("playbook", "play"), [("remove", "Remove"), ("ipvs_cleanup", "Clean up after IPVS mode")])
+def test_other_playbooks_use_the_batches_of_the_inventory(tmp_path, nft_node, playbook, play):
+    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
+    assert fleet.playbook(playbook, "--check").ok().text.count(f"PLAY [{play}]") == 1

@@ -1,0 +1,234 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the summary says about nodes that join, leave or are down, and how it ends."""
+
+from __future__ import annotations
+
+import json
+from contextlib import ExitStack
+
+import pytest
+import yaml
+from support.fakes.programs import running
+from support.harness.fleet import Fleet
+from support.harness.node import node
+from support.networks.reviewed_site import Site
+from support.samples.builders import endpoint_slice, service
+
+GATE = {"node_refuse": ["losses"]}
+CALICO = {"node_calico_nat": True, "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
+          "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12", "198.18.0.0/24"]}
+BOTH_WAYS = pytest.mark.parametrize("way", ["role", "apply"])
+
+
+@pytest.fixture
+def stack():
+    with ExitStack() as contexts:
+        yield contexts
+
+
+def ingress():
+    """Return a load balancer with two ports and the policy Local, whose only pod is on node2."""
+    ports = [{"name": "http", "port": 80, "nodePort": 31080}, {"name": "https", "port": 443, "nodePort": 31443}]
+    balancer = service("ingress", clusterIP="10.96.0.20", type="LoadBalancer", externalTrafficPolicy="Local",
+                       healthCheckNodePort=32000, ports=ports)
+    pods = {**endpoint_slice(name="ingress", service_name="ingress"),
+            "ports": [{"name": "http", "port": 8080}, {"name": "https", "port": 8443}],
+            "endpoints": [{"addresses": ["10.244.2.11"], "nodeName": "node2"}]}
+    return [{**balancer, "status": {"loadBalancer": {"ingress": [{"ip": "198.51.100.1"}]}}}, pods]
+
+
+def export_with(site, items=(), nodes=("node1", "node2")):
+    cluster = json.loads((site.folder / "cluster.json").read_text())
+    kept = [item for item in cluster["items"] if item["kind"] != "Node"]
+    cluster["items"] = [*({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in nodes),
+                        *kept, *items]
+    site.fleet.write("cluster.json", cluster)
+
+
+def saved(site):
+    return json.loads((site.folder / site.plan).read_text())
+
+
+def heads(site):
+    return [(entry["sign"], entry["title"], entry["change"], entry["hosts"]) for entry in saved(site)["entries"]]
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_the_module_refuses_nothing_on_a_node_without_rules(mode):
+    balancer, pods = ingress()
+    with node(mode=mode) as new:
+        new.add_interface("eth0", ["192.0.2.11/24"])
+        new.ip("route", "add", "10.244.1.10/32", "dev", "eth0")
+        result = new.module(check=True, services=[balancer], endpoint_slices=[pods], node_name="node1", mode=mode,
+                            refuse=["losses"])
+    assert not result.get("failed") and result["traffic"]["effects"]["dropped"] and not result["traffic"]["losses"]
+
+
+@pytest.mark.slow
+@BOTH_WAYS
+def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    export_with(site, ingress())
+    site.set(**CALICO)
+    site.fleet.run("site.yml").ok()
+    site.fleet.nodes["node3"] = stack.enter_context(node())
+    site.fleet.nodes["node3"].add_interface("eth0", ["192.0.2.13/24", "2001:db8::13/64"])
+    site.export(pod=6)
+    export_with(site, ingress(), ["node1", "node2", "node3"])
+    site.set(**CALICO, **GATE)
+    site.review().ok()
+    new, *others = heads(site)
+    assert new == ("+", "node node3", "first rules for 5 Services and 3 Calico entries", ["node3"])
+    assert [hosts for *_head, hosts in others] == [["node1", "node2"]]
+    assert saved(site)["verdict"]["result"] == "no loss"
+    assert "Not read because of --limit: 2 hosts" in site.review("--limit=node3").ok().stdout
+    assert heads(site) == [new]
+    site.write("--limit=node3").ok()
+    assert site.hosts_with("10.244.1.6") == ["node3"]
+
+
+@pytest.mark.slow
+@BOTH_WAYS
+def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    export_with(site, nodes=["node1"])
+    assert "cannot be checked" not in site.review().ok().stdout
+    assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", ["node2"])
+    del site.fleet.nodes["node2"]
+    site.set()
+    assert "does not contact it, so its floating IPs cannot be checked" in site.review().ok().stdout
+    assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", [])
+    site.write().ok()
+    site.review().ok()
+    assert heads(site) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("keywords", "host"), [
+    ({}, "node1"), ({"strategy": "free"}, "node2"),
+    *(({"serial": 1, "max_fail_percentage": 100}, host) for host in ("node1", "node2"))], ids=str)
+def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(stack, tmp_path, keywords, host):
+    site = Site(stack, tmp_path, "role")
+    site.fleet.nodes["node3"] = stack.enter_context(node())
+    site.set()
+    early = [{"ansible.builtin.fail": {}, "when": f"inventory_hostname == '{host}'"}]
+    if "serial" in keywords:
+        # Ansible ends the run when all hosts of a batch fail.
+        keywords = {**keywords, "serial": 2}
+    site.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "pre_tasks": early,
+                                   "roles": ["metal.nodenet.node"], **keywords}])
+    site.review().failed()
+    assert list(saved(site)["failed"]) == [host] and saved(site)["verdict"]["result"] == "unknown"
+    assert "<h1>The plan may have losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
+
+
+@pytest.mark.slow
+def test_a_host_that_the_play_ends_has_not_failed(stack, tmp_path):
+    site = Site(stack, tmp_path, "role")
+    [play] = yaml.safe_load((tmp_path / "site.yml").read_text())
+    early = [{"ansible.builtin.meta": "end_host", "when": "inventory_hostname == 'node2'"}]
+    site.fleet.write("site.yml", [{**play, "pre_tasks": early}])
+    site.review().ok()
+    assert not saved(site)["failed"] and saved(site)["verdict"]["result"] == "no loss"
+    assert "<h1>The plan has no losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "serial", "free", "apply"])
+def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    site.export(without=["shop/cart"])
+    site.set(**GATE)
+    for run in (site.review().failed(), site.write().failed()):
+        # After the recap, apply has a table with the result of each host.
+        assert run.text.partition("PLAY RECAP")[0].count("are refused") == 1 and "Origin:" not in run.text, run.text
+    assert "<h1>The plan has losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
+
+
+@pytest.mark.slow
+def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_path):
+    site = Site(stack, tmp_path, "apply")
+    for name, host in site.fleet.nodes.items():
+        (tmp_path / name).mkdir(exist_ok=True)
+        stack.enter_context(running("kube-proxy", host, tmp_path / name))
+    site.set(node_state_dir=f"{tmp_path}/other/{{{{ inventory_hostname }}}}")
+    # The second plan has a cached result.
+    for _round in range(2):
+        run = site.review().ok()
+        assert ("the rules on node[1-2] equal those of the running kube-proxy. Only the stored configuration would "
+                "change") in run.stdout
+        assert "2 nodes: 2 with equal rules" in run.stdout and "Stop it first" not in run.text
+        assert all(group["changed"] for group in saved(site)["groups"])
+        assert any("Stop it first" in warning["text"] for warning in saved(site)["warnings"])
+    site.export(pod=6)
+    run = site.review().ok()
+    assert "Stop it first" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
+
+
+def shop(nodes, **changes):
+    """Return a cluster of twelve Services. ``changes``: fields of the spec, or the ``target`` port, by name."""
+    local, balancer = {"externalTrafficPolicy": "Local"}, {"type": "LoadBalancer"}
+    services = {
+        "default/kubernetes": ([443], {}), "kube-system/kube-dns": ([53], {}), "cache/valkey": ([6379], {}),
+        "db/postgres": ([(5432, 31432)], balancer), "logging/syslog": ([(514, 30514)], balancer),
+        "ingress/ingress-nginx": ([(80, 30080), (443, 30443)], {**balancer, **local, "healthCheckNodePort": 32000}),
+        "mail/smtp": ([25], {"externalIPs": ["198.51.100.25"]}), "storage/nas": ([2049], {}),
+        "monitoring/grafana": ([(80, 30300)], {"type": "NodePort"}),
+        **{f"shop/{name}": ([80], {}) for name in ("api", "cart", "web")}}
+    items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in nodes]
+    for number, (key, (ports, spec)) in enumerate(services.items(), 1):
+        namespace, name = key.split("/")
+        spec = {**spec, **changes.get(name, {}), "clusterIP": f"10.96.0.{number}",
+                "clusterIPs": [f"10.96.0.{number}", f"fd00:96::{number}"], "ipFamilies": ["IPv4", "IPv6"],
+                "ports": [{"name": f"p{index}", **dict(zip(("port", "nodePort"), port if isinstance(port, tuple)
+                                                           else [port], strict=False))}
+                          for index, port in enumerate(ports)]}
+        targets = [{"name": f"p{index}", "port": spec.pop("target", 8080) + index} for index in range(len(ports))]
+        ingress_ips = [{"ip": f"198.51.100.{number}"}] if spec.get("type") == "LoadBalancer" else []
+        objects = [{**service(name, **spec), "status": {"loadBalancer": {"ingress": ingress_ips}}}]
+        for family, prefix in (("IPv4", "10.244.{}.{}"), ("IPv6", "fd00:244:0:{}::{}")):
+            pods = [{"addresses": [prefix.format(host, number)], "nodeName": f"node{host}"}
+                    for host in ([1, 2] if name == "ingress-nginx" else [2])]
+            objects.append({**endpoint_slice(name=f"{name}-{family.lower()}", service_name=name), "ports": targets,
+                            "addressType": family, "endpoints": pods})
+        items += [{**item, "metadata": {**item["metadata"], "namespace": namespace}} for item in objects]
+    return {"apiVersion": "v1", "kind": "List", "items": items}
+
+
+@pytest.mark.slow
+def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
+    fleet = Fleet(tmp_path, {})
+
+    def add_nodes(*numbers):
+        for number in numbers:
+            host = fleet.nodes[f"node{number}"] = stack.enter_context(node())
+            host.add_interface("eth0", [f"192.0.2.1{number}/24", f"2001:db8:1::1{number}/64"])
+            host.add_interface("eth1", [f"172.20.0.1{number}/24"])
+
+    variables = {
+        "node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}", "node_prerequisites": False,
+        "persistence_units": "never", "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16", "fd00:244::/48"]},
+        "node_calico_nat": True, "calico_nat_host_ips": False,
+        "calico_nat_masq_pools": [{"cidr": cidr, "masquerade": True} for cidr in ("10.244.0.0/16", "fd00:244::/48")],
+        "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12", "198.51.100.0/25", "fd00:96::/108"]}
+    add_nodes(1, 2, 3)
+    fleet.set_variables(**variables)
+    fleet.write("cluster.json", shop(fleet.nodes))
+    fleet.role("node").ok()
+    add_nodes(4)
+    fleet.set_variables(**variables, kube_nat_allowed_external_ips=["198.51.100.0/28"],
+                        kube_nat_nodeport_addresses=["192.0.2.0/24"])
+    fleet.write("cluster.json", shop(fleet.nodes, grafana={"externalTrafficPolicy": "Local"}, api={"target": 9090}))
+    fleet.nodes["node2"].iptables("-t", "nat", "-I", "KUBE-SERVICES", "-d", "10.96.0.99", "-p", "tcp", "--dport", "80",
+                                  "-j", "DNAT", "--to-destination", "10.244.2.99:8080")
+    output = fleet.role("node", "--check", nodenet_dir="reports").ok().stdout
+    summary = output.partition("Summarise the changes]")[2].partition("\n\n")[2].partition("\nReport: ")[0]
+    print(summary)
+    assert [entry["title"] for entry in fleet.read("reports/review.json")["entries"]] == [
+        "kube_nat_allowed_external_ips", "kube_nat_nodeport_addresses", "Service monitoring/grafana", "drift",
+        "node node4", "Service shop/api"]
+    # Each loss has one more line, which says who uses it.
+    assert summary.count("no recent connections") == 4
+    assert len(summary.splitlines()) - 4 <= 20 and "5 edits and drift, 4 with losses" in summary

@@ -1,0 +1,201 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The playbook rollback undoes one run, and the playbooks say which guards they leave armed."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, commit_guard, kube_nat_chains
+from support.fakes.programs import running
+from support.harness.agent import Agent
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
+from support.harness.waiting import wait_until
+from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
+
+
+def window(agent, run_id, state, end="confirmed"):
+    agent.armed(run_id, timeout=3000)
+    run(agent, **state, guard=run_id)
+    if end:
+        assert not agent.guard(end, run_id).get("failed")
+    return agent.node.saves()
+
+
+def runs(agent):
+    return [(entry["run_id"], entry["outcome"], entry["has_snapshot"]) for entry in agent.guard("gathered")["runs"]]
+
+
+def paste(fleet, output, start):
+    """Run the last command of the output that begins with these words."""
+    command = re.findall(rf"^  ({start} .*)", output, re.MULTILINE)[-1]
+    done = subprocess.run(command, shell=True, cwd=fleet.folder, capture_output=True, text=True, check=False,
+                          stdin=subprocess.DEVNULL, env={**os.environ, "ANSIBLE_PIPELINING": "1"})
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.fixture
+def site(tmp_path):
+    """A fleet of two nodes, and their agents."""
+    with node() as first, node() as second:
+        fleet = Fleet(tmp_path, {"node1": first, "node2": second}, nodenet_cluster_file="cluster.json",
+                      node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False)
+        fleet.write("cluster.json", cluster(["10.244.1.5"]))
+        (tmp_path / "state").mkdir(mode=0o700)
+        agents = []
+        for host, namespace in fleet.nodes.items():
+            (tmp_path / host).mkdir()
+            (tmp_path / host / "state").mkdir(mode=0o700)
+            fleet.state_dir(host).symlink_to(tmp_path / host / "state")
+            agents.append(Agent(namespace, tmp_path / host))
+        yield fleet, *agents
+        for agent, host in zip(agents, fleet.nodes):
+            agent.node.module(module=commit_guard, state="rolled_back", state_dir=str(fleet.state_dir(host)))
+            agent.kill_timer()
+
+
+@pytest.mark.slow
+def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
+    agent = nft_agent
+    first = window(agent, "first", OLD)
+    second = window(agent, "second", NEW)
+    window(agent, "no-change", NEW)
+    window(agent, "canary", OLD, end=None)
+    assert runs(agent) == [("first", "confirmed", False), ("second", "confirmed", True), ("canary", "armed", True)]
+    message = agent.guard("rolled_back", "second", undo_confirmed=True)["msg"]
+    assert re.search(r"guarded by run canary .* until .* UTC. Unless that run is confirmed by then", message)
+    agent.node.exec(*message.partition("run on the node: sudo ")[2].replace("python3", sys.executable, 1).split())
+
+    assert "run second has changed the node since" in agent.guard("rolled_back", "first", undo_confirmed=True)["msg"]
+    for run_id in ("canary", "no-change", "elsewhere"):
+        assert not agent.guard("rolled_back", run_id, undo_confirmed=True)["changed"]
+    assert agent.node.saves() == second
+    assert agent.guard("rolled_back", "second", undo_confirmed=True)["changed"]
+    assert agent.node.saves() == first
+    assert runs(agent)[1:] == [("second", "rolled_back", True), ("canary", "rolled_back", False)]
+
+
+@pytest.mark.slow
+def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
+    fleet, node1, node2 = site
+    for agent in (node1, node2):
+        window(agent, "first", OLD)
+    first = fleet.saves()
+    window(node1, "second", NEW)
+    assert fleet.playbook("rollback", "--check").ok().stdout.endswith("2 nodes: 1 would change, 1 unchanged\n")
+    table = fleet.playbook("rollback").ok().flat
+    assert fleet.saves() == first
+    assert re.search(r"unchanged node2 keeps run first of 2\S+ \S+ UTC rolled back node1 run second of 2", table)
+    assert "There is nothing to roll back" in fleet.playbook("rollback").ok().flat
+    assert fleet.saves() == first
+
+
+@pytest.mark.slow
+def test_a_later_task_is_only_undone_by_the_printed_command(site):
+    fleet, node1, node2 = site
+    for agent in (node1, node2):
+        window(agent, "first", OLD)
+    run(node2, **NEW, guard=None)
+    before = fleet.saves()
+    refused = fleet.playbook("rollback").failed("cannot undo only run first", "kube_nat_chains on node2, last at 2")
+    assert fleet.saves() == before
+    paste(fleet, refused.stdout, "ansible-playbook")
+    assert ":KUBE-" not in node1.node.save("ipv4") + node2.node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
+    fleet, node1, node2 = site
+    for agent in (node1, node2):
+        window(agent, "first", OLD)
+    fleet.playbook("apply", "--limit", "node1").ok()
+    before = fleet.saves()
+    fleet.playbook("rollback", "--limit", "node2").failed("was on nodes that --limit leaves out")
+    lost = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{node2.node.name}' }}}}"
+    refused = fleet.playbook("rollback", ansible_netns_name=lost).failed(
+        "node1 could not be read, and may have a newer run", "1 unreachable, 1 not reached")
+    assert "metal.nodenet.rollback -e nodenet_rollback_run=first\n" in refused.stdout
+    assert fleet.saves() == before
+    fleet.playbook("rollback", nodenet_rollback_run="last_per_node").ok()
+    assert ":KUBE-SVC" in node1.node.save("ipv4") and ":KUBE-" not in node2.node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_ctrl_c_and_the_next_operator_learn_about_the_guard(site):
+    fleet, node1, _node2 = site
+    script = f"cd {fleet.folder}; touch probing; until [ -e end ]; do sleep 0.1; done"
+    probe = {"name": "wait", "command": ["sh", "-c", script]}
+    variables = {"nodenet_probes": [probe], "nodenet_commit_confirm_timeout": 3000, "api_secret": "do-not-repeat"}
+    command = ["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e", json.dumps(variables)]
+    with subprocess.Popen(command, cwd=fleet.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, env={**os.environ, "ANSIBLE_PIPELINING": "1"},
+                          preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as playbook:
+        try:
+            wait_until(lambda: (fleet.folder / "probing").exists() or playbook.poll() is not None, "the probe runs")
+        finally:
+            playbook.send_signal(signal.SIGINT)
+            (fleet.folder / "end").touch()
+        output = playbook.communicate()[0]
+    guard = node1.status()["guard"]
+    note = (f"node1: the guard of run {guard['run_id']} from {guard['controller']} is armed. Unless the run is "
+            f"confirmed, it restores the old rules at {guard['deadline']}")
+    assert note in output and "2 nodes: 1 interrupted, 1 not reached" in output
+    assert "do-not-repeat" not in output
+
+    # The rules are already as this run wants them.
+    second = fleet.playbook("apply").failed(note)
+    paste(fleet, second.stdout, "ansible")
+    assert runs(node1) == [(guard["run_id"], "confirmed", True)]
+    paste(fleet, output, "ansible-playbook")
+    assert ":KUBE-" not in node1.node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
+    fleet, _node1, node2 = site
+    probe = {"name": "never", "command": ["false"], "retries": 0, "delay": 0}
+    settings = {"ANSIBLE_STRATEGY": "free", "ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json", "ANSIBLE_PIPELINING": "1"}
+    done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e",
+                           json.dumps({"nodenet_probes": [probe]})], cwd=fleet.folder, capture_output=True, text=True,
+                          check=False, stdin=subprocess.DEVNULL, env={**os.environ, **settings})
+    assert json.loads(done.stdout)["stats"]["node1"]["failures"] == 1
+    assert done.stderr.endswith("\n2 nodes: 1 rolled back, 1 not reached\n")
+    assert "run_once" not in done.stderr
+    assert ":KUBE-" not in node2.node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_rollback_warns_about_a_kube_proxy_that_has_started_since(site):
+    fleet, node1, _node2 = site
+    first = window(node1, "first", OLD)
+    second = window(node1, "second", NEW)
+    with running("kube-proxy", node1.node, fleet.folder):
+        for options, rules in ((["--check"], second), ([], first)):
+            assert "kube-proxy is running on this node" in fleet.playbook("rollback", *options).ok().flat
+            assert node1.node.saves() == rules
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("program", "module", "arguments", "warns"), [
+    ("calico-node", calico_masq, OTHER_MASQ, True), ("calico-node", kube_nat_chains, NEW, False),
+    ("kube-proxy", calico_masq, OTHER_MASQ, False), ("k3s-agent", kube_nat_chains, {**NEW, "takeover": True}, False)],
+    ids=["Felix", "Felix beside service rules", "kube-proxy beside rules of Calico", "takeover"])
+@pytest.mark.parametrize("is_confirmed", [True, False])
+def test_a_rollback_warns_only_about_the_owner_of_its_rules(nft_agent, tmp_path, program, module, arguments, warns,
+                                                            is_confirmed):
+    nft_agent.armed(timeout=3000)
+    run(nft_agent, module, **arguments)
+    if is_confirmed:
+        nft_agent.guard("confirmed", "run-1")
+    with running(program, nft_agent.node, tmp_path):
+        result = nft_agent.guard("rolled_back", "run-1", undo_confirmed=True)
+    assert result["restored"]
+    assert (f"{program} is running" in str(result.get("warnings"))) == warns

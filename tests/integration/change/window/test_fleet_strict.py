@@ -1,0 +1,122 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""nodenet_strict, and the output and the cost of apply.yml."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from support.harness.fleet import Fleet, cluster, make_nodes
+from support.samples.builders import endpoint_slice
+
+HOSTS = ["node1", "node2", "node3"]
+PROBES = [{"name": "always", "command": ["true"]}]
+PLAN = {"nodenet_plan": ".nodenet/plan.json"}
+VARIABLES = {"nodenet_cluster_file": "cluster.json", "node_prerequisites": False, "node_persistence": False,
+             "nodenet_strict": True, "nodenet_probes": PROBES}
+
+
+@pytest.fixture
+def fleet(tmp_path: Path) -> Iterator[Fleet]:
+    """Three hosts, of which the cluster has the first two as Nodes."""
+    nodes = make_nodes(HOSTS)
+    try:
+        for at, node in enumerate(nodes.values(), 11):
+            node.exec("sysctl", "-q", "-w", "net.ipv6.conf.default.addr_gen_mode=1")
+            node.add_interface("eth0", [f"192.0.2.{at}/24"])
+        fleet = Fleet(tmp_path, nodes, **VARIABLES)
+        fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+        yield fleet
+    finally:
+        for node in nodes.values():
+            node.close()
+
+
+def with_endpoints(*addresses: list[str]) -> dict[str, Any]:
+    """Return a cluster with one service for each list of endpoints."""
+    objects = cluster([], services=len(addresses))
+    objects["items"] = [item for item in objects["items"] if item["kind"] != "EndpointSlice"] + [
+        endpoint_slice(*endpoints, name=f"web{at}-a", service_name=f"web{at}")
+        for at, endpoints in enumerate(addresses)]
+    return objects
+
+
+def test_a_strict_window_needs_a_plan_a_probe_and_a_guard(fleet: Fleet) -> None:
+    before = fleet.saves()
+    fleet.playbook("apply", nodenet_probes=[], nodenet_commit_confirm=False).failed(
+        "nodenet_strict: true needs a reviewed plan", "and a probe", "and a guard", "3 nodes: 3 not reached")
+    assert fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_a_reviewer_needs_no_plan_for_check_mode(fleet: Fleet) -> None:
+    assert "+-A KUBE-SERVICES " in fleet.playbook("apply", "--check", "--diff", "--limit", "node1").ok().stdout
+    fleet.playbook("apply", "--check", nodenet_strict="ture").failed("nodenet_strict: 'ture' is neither true nor false")
+
+
+@pytest.mark.slow
+def test_a_host_that_is_no_node_stops_a_strict_window_before_any_change(fleet: Fleet) -> None:
+    fleet.playbook("plan").ok()
+    before = fleet.saves()
+    fleet.playbook("apply", **PLAN).failed("refused node3 nodenet_strict: this host is not a Node of the cluster")
+    assert fleet.saves() == before
+    fleet.playbook("apply", "--limit", "node1,node2", **PLAN).ok()
+    assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
+
+
+@pytest.mark.slow
+def test_a_strict_window_refuses_only_the_losses_that_the_plan_did_not_show(fleet: Fleet) -> None:
+    def run(playbook: str, *endpoints: list[str], **variables: Any) -> Any:
+        fleet.write("cluster.json", with_endpoints(*endpoints))
+        return fleet.playbook(playbook, "--limit", "node1", nodenet_current_endpoints=True, **PLAN, **variables)
+
+    node = fleet.nodes["node1"]
+    node.module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True, node_name="node1")
+    assert "no endpoints are left" in run("plan", [], ["10.244.1.5"]).ok().stdout
+    before = fleet.saves()
+    run("apply", [], []).failed("did not show these lost connections: default/web1:http", "1 refused")
+    assert fleet.saves() == before
+    run("apply", [], ["10.244.1.6"]).ok()
+    assert "10.244.1.6" in node.save("ipv4")
+    assert "web0:http has no endpoints" in node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_a_strict_window_refuses_a_loss_that_a_firewall_has_caused_since_the_plan(fleet: Fleet) -> None:
+    node = fleet.nodes["node1"]
+    node.module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True, node_name="node1")
+    fleet.write("cluster.json", cluster(["10.244.7.7"], services=2))
+    fleet.playbook("plan", "--limit", "node1").ok()
+    node.iptables("-A", "OUTPUT", "-d", "10.244.7.0/24", "-j", "DROP")
+    fleet.playbook("apply", "--limit", "node1", **PLAN).failed("did not show these lost connections", "→ dropped")
+    assert "10.244.7.7" not in node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
+    fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
+    fleet.set_variables(
+        nodenet_cluster_file="cluster.json", nodenet_strict=True, nodenet_probes=PROBES, nodenet_current_endpoints=True,
+        node_calico_nat=True, calico_nat_floating_ip_mappings=[], calico_nat_service_loop_block_cidrs=["10.96.0.0/12"],
+        persistence_units="never", prerequisites_br_netfilter=False, prerequisites_bridge_nf_call=False,
+        prerequisites_install=False, prerequisites_sysctl_file=f"{fleet.folder}/{{{{ inventory_hostname }}}}.conf")
+    fleet.playbook("plan").ok()
+    run = fleet.playbook("apply", **PLAN).ok()
+    assert run.stdout.endswith("\n3 nodes: 3 changed\n")
+    # Nodes with systemd have one line instead of the note about missing units.
+    assert len(re.sub(r" => \n {4}changed: false(\n {4}.*)+", "", run.text).splitlines()) <= 150, run.text
+
+
+@pytest.mark.slow
+def test_ansible_packs_one_module_to_find_that_a_node_is_unchanged(fleet: Fleet) -> None:
+    variables = {"nodenet_strict": False, "node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
+                 "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}
+    fleet.playbook("apply", "--limit", "node1", **variables).ok()
+    run = fleet.playbook("apply", "--limit", "node1", "-vvv", **variables).ok()
+    files = re.findall(r"Using module file \S+/(\w+\.py)", run.stdout)
+    assert (run.changed(), files) == (False, ["run_code.py"])

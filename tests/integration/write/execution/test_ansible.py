@@ -1,0 +1,212 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Modules in playbooks: cluster files in all formats, invalid files, and the examples in the documentation."""
+
+from __future__ import annotations
+
+import gzip
+import json
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import pytest
+import yaml
+from ansible_collections.metal.nodenet.plugins.modules import (
+    calico_host_ips,
+    calico_masq,
+    floating_ip,
+    kube_nat_chains,
+    service_loop_block,
+)
+from support.drivers.calico import remove_link_local_addresses
+from support.harness import playbooks
+from support.harness.node import Node
+from support.harness.playbooks import PlaybookRun, failure, run_plays
+from support.samples.builders import endpoint_slice, service
+
+OBJECTS = [
+    {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"},
+     "spec": {"podCIDRs": ["10.244.1.0/24", "fd00:10:244:1::/64"]}},
+    service(),
+    endpoint_slice("10.244.1.5", "10.244.2.5"),
+]
+CLUSTER = {"apiVersion": "v1", "kind": "List", "items": OBJECTS}
+MODULE = "metal.nodenet.kube_nat_chains"
+
+
+def play(one: Node, folder: Path, tasks: list[dict[str, Any]], name: str = "node-1") -> PlaybookRun:
+    """Run tasks on the node."""
+    return run_plays(folder, [{"hosts": "all", "tasks": tasks}], {name: one}, "--diff")
+
+
+def task(**arguments: Any) -> dict[str, Any]:
+    return {MODULE: {"node_name": "node-1", **arguments}}
+
+
+def changed(done: PlaybookRun) -> int:
+    return playbooks.changed(done)["node-1"]
+
+
+def as_json(objects: dict[str, Any]) -> bytes:
+    return json.dumps(objects).encode()
+
+
+def as_yaml(objects: dict[str, Any]) -> bytes:
+    return yaml.safe_dump(objects).encode()
+
+
+def as_documents(objects: dict[str, Any]) -> bytes:
+    return yaml.safe_dump_all(objects["items"], explicit_start=True).encode()
+
+
+def as_typed_lists(objects: dict[str, Any]) -> bytes:
+    """Return one List for each kind, with items that have no kind, like the output of kubectl for one resource."""
+    lists = [{"kind": item["kind"] + "List", "items": [{key: value for key, value in item.items() if key != "kind"}]}
+             for item in objects["items"]]
+    return yaml.safe_dump_all(lists).encode()
+
+
+def as_json_lines(objects: dict[str, Any]) -> bytes:
+    """Return one line for each object, like ``jq -c .items[]``."""
+    return b"\n".join(as_json(item) for item in objects["items"])
+
+
+def as_watch(objects: dict[str, Any]) -> bytes:
+    """Return the events of a watch during which another Service was created and deleted."""
+    other = service("other", clusterIP="10.96.0.99")
+    events = [("ADDED", other), *(("ADDED", item) for item in objects["items"]), ("DELETED", other)]
+    return b"\n".join(as_json({"type": event, "object": item}) for event, item in events)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("pack", [lambda data: data, gzip.compress], ids=["plain", "gzip"])
+@pytest.mark.parametrize("form", [as_json, as_yaml, as_documents, as_typed_lists, as_json_lines, as_watch])
+@pytest.mark.sampled(every=5)
+def test_all_formats_of_a_cluster_file_have_the_same_result(nft_node: Node, tmp_path: Path, form: Any,
+                                                            pack: Any) -> None:
+    nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
+                    node_name="node-1")
+    (tmp_path / "cluster").write_bytes(pack(form(CLUSTER)))
+    done = play(nft_node, tmp_path, [task(cluster="cluster")])
+    assert changed(done) == 0, done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("paths", [["files/0.json", "files/1.json"], "files/0.json,files/1.json", "files"])
+@pytest.mark.sampled(every=3)
+def test_several_files_have_the_same_result(nft_node: Node, tmp_path: Path, paths: object) -> None:
+    nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
+                    node_name="node-1")
+    (tmp_path / "files").mkdir()
+    for index, items in enumerate((OBJECTS[:1], OBJECTS[1:])):
+        (tmp_path / "files" / f"{index}.json").write_bytes(as_json({"kind": "List", "items": items}))
+    assert changed(play(nft_node, tmp_path, [task(cluster=paths)])) == 0
+    on_node = task(cluster=[str(tmp_path / "files")], remote_src=True)
+    assert "Combine several JSON files with cat" in failure(play(nft_node, tmp_path, [on_node]))
+
+
+FILES: dict[str, dict[str, Any]] = {
+    "ippools.json": {"kind": "List", "items": [
+        {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "pods"},
+         "spec": {"cidr": "10.244.0.0/16", "natOutgoing": True}}]},
+    "pods.json": {"kind": "List", "items": [
+        {"kind": "Pod", "metadata": {"name": "web", "namespace": "default", "annotations": {
+            "cni.projectcalico.org/floatingIPs": '["198.51.100.10"]'}},
+         "spec": {"nodeName": "node-1"}, "status": {"podIPs": [{"ip": "10.244.1.5"}]}}]},
+    "bgpconfigurations.json": {"kind": "List", "items": [
+        {"apiVersion": "projectcalico.org/v3", "kind": "BGPConfiguration", "metadata": {"name": "default"},
+         "spec": {"serviceClusterIPs": [{"cidr": "10.96.0.0/12"}]}}]},
+}
+FILES["felixconfigurations.json"] = {"kind": "List", "items": [
+    {"apiVersion": "projectcalico.org/v3", "kind": "FelixConfiguration", "metadata": {"name": "default"},
+     "spec": {"floatingIPs": "Enabled"}}]}
+FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.values() for item in one["items"])]}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("page", "changes", "shown"), [
+    pytest.param(kube_nat_chains, 5, "default/web:http (tcp)", id="kube_nat_chains"),
+    pytest.param(calico_masq, 5, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
+    pytest.param(floating_ip, 3, "--to-destination 10.244.1.5", id="floating_ip"),
+    pytest.param(service_loop_block, 3, "-A cali-cidr-block -d 10.96.0.0/12", id="service_loop_block"),
+    pytest.param(calico_host_ips, 3, "add cali40this-host 192.0.2.11", id="calico_host_ips"),
+])
+def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: ModuleType, changes: int,
+                                      shown: str) -> None:
+    remove_link_local_addresses(nft_node)
+    (tmp_path / "files").mkdir()
+    for name, content in FILES.items():
+        (tmp_path / "files" / name).write_bytes(as_json(content))
+    tasks: list[dict[str, Any]] = []
+    for example in yaml.safe_load(page.EXAMPLES):
+        if "failed_when" in example:
+            # An audit needs rules of that version on the node.
+            tasks.append({key: example[key] for key in example if key.startswith("metal.nodenet.")})
+        tasks.append(example)
+    done = play(nft_node, tmp_path, tasks)
+    assert changed(done) == changes, done.stdout
+    assert shown in done.stdout
+    remaining = "".join(nft_node.saves().values())
+    assert "KUBE-" not in remaining
+    assert "cali-" not in remaining
+
+
+BROKEN = {
+    "absent": (None, "was not found"),
+    "empty": (b"", "is empty"),
+    "truncated JSON": (as_json(CLUSTER)[:-40], "is not valid JSON"),
+    "truncated gzip": (gzip.compress(as_json(CLUSTER))[:-30], "cannot be read"),
+    "truncated YAML": (b"kind: List\nitems: [{kind: Service, metadata: {name: a", "is not valid YAML"),
+    "duplicate key in YAML": (b"kind: List\nitems: []\nitems: []\n", "'items' appears twice"),
+    "duplicate key in JSON": (b'{"kind": "List", "items": [], "items": []}', "'items' appears twice"),
+    "not a List": (b'{"hello": "world"}', "is not a List of Kubernetes objects"),
+    "no items": (b'{"kind": "List"}', "has no list of items"),
+    "no service": (b'{"kind": "List", "items": []}', "allow_empty"),
+    "a bad port": (as_json({"kind": "List", "items": [service(ports=[{"port": 99999}])]}),
+                   "Service default/web: spec.ports[0].port: 99999"),
+    "a hostile name": (as_json({"kind": "List", "items": [service(name='x" -j ACCEPT\n-A INPUT')]}), "metadata.name"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", BROKEN)
+@pytest.mark.sampled(every=6)
+def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, tmp_path: Path, kind: str) -> None:
+    nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")])
+    before = nft_node.saves()
+    content, expected = BROKEN[kind]
+    if content is not None:
+        (tmp_path / "cluster").write_bytes(content)
+    assert expected in failure(play(nft_node, tmp_path, [task(cluster="cluster")]))
+    assert nft_node.saves() == before
+
+
+@pytest.mark.slow
+def test_temporary_files_are_removed_from_the_node(nft_node: Node, tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(as_json(CLUSTER))
+    remote = tmp_path / "remote"
+    remote.mkdir()
+    tasks = [{**task(cluster="cluster"), "vars": {"ansible_remote_tmp": str(remote)}}]
+    assert changed(play(nft_node, tmp_path, tasks)) == 1
+    assert list(remote.iterdir()) == []
+
+
+@pytest.mark.slow
+def test_remote_src_reads_a_file_on_the_node(nft_node: Node, tmp_path: Path) -> None:
+    (tmp_path / "remote.json.gz").write_bytes(gzip.compress(as_json(CLUSTER)))
+    assert changed(play(nft_node, tmp_path, [task(cluster=str(tmp_path / "remote.json.gz"), remote_src=True)])) == 1
+
+
+@pytest.mark.slow
+def test_the_diff_of_check_mode_starts_with_the_effects_on_connections(nft_node: Node, tmp_path: Path) -> None:
+    def tasks(*pods: str) -> list[dict[str, Any]]:
+        return [task(services=[service()], endpoint_slices=[endpoint_slice(*pods)], layout="1.36")]
+
+    play(nft_node, tmp_path, tasks("10.244.1.5")).ok()
+    plays = [{"hosts": "all", "tasks": tasks("10.244.2.7")}]
+    done = run_plays(tmp_path, plays, {"node-1": nft_node}, "--diff", "--check")
+    effect = "# default/web:http 10.96.0.10:80 from anywhere: 10.244.1.5:8080 100 % → 10.244.2.7:8080 100 %"
+    assert effect in done.ok().stdout
+    assert done.stdout.index(effect) < done.stdout.index("--- before: ipv4 nat")

@@ -1,0 +1,60 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Each tag in roles/node/README.md selects the tasks of its role, and no others."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from support.harness.fleet import TOP, Fleet
+from support.samples.builders import service
+
+pytestmark = pytest.mark.slow
+[_ROW] = re.findall(r"(?m)^\| (`prerequisites`.*?) \|", (TOP / "roles/node/README.md").read_text())
+ROLES = re.findall(r"`(\w+)`", _ROW)
+#: A task of each role that does its work.
+TASKS = {"prerequisites": "Install packages", "kube_nat": "Manage service rules", "calico_nat": "Masquerade traffic",
+         "persistence": "Enable or stop restoring|Install or remove the node agent", "follow": "Stop the program"}
+SELECTIONS = [("--tags=nodenet", set(ROLES)), ("--skip-tags=nodenet", set()),
+              *((f"--tags={role}", {role}) for role in ROLES),
+              *((f"--skip-tags={role}", set(ROLES) - {role}) for role in ROLES)]
+
+
+@pytest.fixture
+def fleet(nft_node, tmp_path):
+    state_dirs = {f"{role}_state_dir": "{{ node_state_dir }}" for role in ROLES if role != "prerequisites"}
+    return Fleet(tmp_path, {"node1": nft_node}, **state_dirs, node_calico_nat=True, node_persistence=False,
+                 kube_nat_services=[service()], calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}],
+                 calico_nat_floating_ip=False, calico_nat_service_loop_block=False, calico_nat_host_ips=False,
+                 prerequisites_install=False, prerequisites_br_netfilter=False, persistence_units="never",
+                 prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"), follow_state="absent",
+                 follow_unit_dir=str(tmp_path))
+
+
+def site(fleet, *plays):
+    return str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": roles} for roles in plays]))
+
+
+@pytest.mark.parametrize(("option", "selected"), SELECTIONS, ids=[option for option, _roles in SELECTIONS])
+def test_a_tag_selects_its_role_alone_and_in_the_role_node(fleet, option, selected):
+    """Ansible prints each task that the tags select, also if a variable then skips it. That keeps the test fast."""
+    alone = [{"role": f"metal.nodenet.{role}", "when": False} for role in ROLES if role != "follow"]
+    run = fleet.run(site(fleet, ["metal.nodenet.node"], [*alone, "metal.nodenet.follow"]), "--check", option,
+                    node_state="absent", node_persistence=True, node_kube_nat=False, calico_nat_masq=False).ok()
+    ran = [{role for role in ROLES if re.search(rf"TASK \[metal.nodenet.{role} : ({TASKS[role]})", play)}
+           for play in run.stdout.split("PLAY [")[1:]]
+    assert ran == [selected - {"follow"}, selected]
+
+
+def test_calico_alone_updates_its_stored_configuration_and_is_removed_alone(fleet):
+    host, play = fleet.nodes["node1"], site(fleet, ["metal.nodenet.node"])
+    fleet.run(play, "--skip-tags=prerequisites", node_persistence=True).ok()
+    fleet.run(play, "--tags=calico_nat", calico_nat_masq_pools=[{"cidr": "10.245.0.0/16", "masquerade": True}]).ok()
+    assert "10.245.0.0/16" in host.exec("ipset", "save")
+    assert "10.245.0.0/16" in (fleet.state_dir("node1") / "applied/calico_masq.json").read_text()
+    removal = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "remove"}}
+    fleet.run(str(fleet.write("remove.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [removal]}])),
+              "--skip-tags=kube_nat,persistence,prerequisites").ok()
+    assert ("cali-" in host.save("ipv4"), "KUBE-SERVICES" in host.save("ipv4")) == (False, True)

@@ -1,0 +1,39 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Other versions of the collection, from the history of this checkout."""
+
+from __future__ import annotations
+
+import fcntl
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+#: Tests of an upgrade under traffic start with this release.
+PREVIOUS_RELEASE = "f81c4ed7"
+_TOP = Path(__file__).resolve().parents[3]
+
+
+def export_collection(commit: str, collections: Path) -> Path:
+    """Write the collection of a commit below a directory for ``ANSIBLE_COLLECTIONS_PATH``, and return its path."""
+    tree = collections / "ansible_collections/metal/nodenet"
+    tree.mkdir(parents=True)
+    archive = subprocess.check_output(["git", "-C", _TOP, "archive", commit])
+    subprocess.run(["tar", "-x", "-C", tree], check=True, input=archive)
+    return tree
+
+
+def cached_collections(commit: str) -> Path:
+    """Return such a directory in the virtual environment. With a constant path, Ansible compiles its code only once."""
+    name = subprocess.check_output(["git", "-C", _TOP, "rev-parse", "--verify", commit], text=True).strip()
+    collections = Path(sys.prefix, "commits", name)
+    collections.parent.mkdir(exist_ok=True)
+    with open(collections.parent / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (collections / "complete").exists():
+            shutil.rmtree(collections, ignore_errors=True)
+            export_collection(name, collections)
+            (collections / "complete").touch()
+    return collections
