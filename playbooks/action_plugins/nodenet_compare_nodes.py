@@ -11,6 +11,7 @@ from typing import Any
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import OF_EXPECTATIONS, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import count_expectations
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
@@ -28,7 +29,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decisio
     TAKEN_OVER,
     check_node,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show

@@ -10,10 +10,10 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window, checked_windows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window, checked_windows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,

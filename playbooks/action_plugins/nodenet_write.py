@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules 
     failure_of,
     task_result,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.running_guards import note_guard
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.diff import with_explained_diff
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step

@@ -18,13 +18,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.uses import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_entries, format_markdown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import (
     RecordedUse,
     ReviewedUse,
     UseRecord,
     review_uses,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_entries, format_markdown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 
 LOSS = {"service": "shop/web:http", "effects": ["rejected"], "loss": True, "text": "shop/web is rejected"}

@@ -18,7 +18,7 @@ from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
 from ..judge.losses import ShownLosses
-from .uses import RecordedUse, ReviewedUse, UseRecord
+from ..role.uses import RecordedUse, ReviewedUse, UseRecord
 
 _FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
 

@@ -35,12 +35,12 @@ from ..look.clearance import forget_handled_refusal, stop_if_refused, take_refus
 from ..look.host_record import HostRecord, ReviewStage
 from ..pin.pins import pins_of
 from ..records.store import ReviewStore, add_record, marker_of, read_records
-from ..records.uses import RecordedUse, ReviewedUse, UseRecord, joined_record, review_uses
 from ..write.decision import NodePlan, check_node
 from .plan import cluster_note, pin_problem, remove_last_review
 from .playbook_uses import later_hosts, role_uses
 from .steps import RoleSteps
 from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
+from .uses import RecordedUse, ReviewedUse, UseRecord, joined_record, review_uses
 
 #: The strategies that finish a task on all hosts of a batch before they start the next.
 _IN_STEP = ("linear", "debug", "mitogen_linear")

@@ -22,12 +22,12 @@ from ...common.node.rule_request import reduced_cluster
 from ...common.report.values import first_of
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
+from ..pin.window import less_protection
 from ..records.store import ReviewStore, file_name
-from ..records.uses import UseReview
 from ..report.write import write_review
-from ..write.window import less_protection
 from .playbook_uses import role_uses
 from .steps import RoleSteps
+from .uses import UseReview
 
 
 def remove_last_review(role: RoleSteps) -> None:

@@ -18,9 +18,9 @@ from ...common.variables.variable_origin import is_set_beside_inventory
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import steps_of_node
 from ..look.modules import Demands, NodeModules
+from ..pin.window import Window
 from ..pin.window_settings import role_settings
 from ..records.store import ReviewStore
-from ..write.window import Window
 
 _GROUP = "group/metal.nodenet.nodenet"
 

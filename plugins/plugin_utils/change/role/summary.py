@@ -22,11 +22,11 @@ from ...common.runtime.running_playbook import RunState
 from ...common.written import take_stranded_addresses, written_modules, written_so_far
 from ..look.clearance import STOPPED, note_refusal
 from ..records.store import ReviewStore, add_record, marker_of, read_records, remove_files
-from ..records.uses import ReviewedUse, UseRecord, UseReview, review_uses
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
 from .plan import save_review
+from .uses import ReviewedUse, UseRecord, UseReview, review_uses
 
 #: Ansible's exit code if a task has failed.
 _FAILED = 2

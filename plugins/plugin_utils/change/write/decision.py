@@ -19,8 +19,8 @@ from ..judge.gate import Gate
 from ..judge.losses import ShownLosses
 from ..judge.verdict import Verdict, judge
 from ..look.modules import Demands, NodeModules, failure_of
+from ..pin.window import Window
 from ..report.refusal import harm_texts, refusal, with_advice
-from .window import Window
 
 #: The floating IPs that move between the hosts of this run, as the check of all nodes has found them.
 TAKEN_OVER = HostNotes("taken-over")

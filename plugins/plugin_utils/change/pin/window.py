@@ -14,9 +14,9 @@ from ...common.report.values import first_of
 from ...common.written import written_so_far
 from ..judge.losses import ShownLosses
 from ..look.modules import NodeModules
-from ..pin.enforce import EnforcedPlan
-from ..pin.plan_file import PLAN_AGAIN
-from ..pin.window_settings import WindowSettings
+from .enforce import EnforcedPlan
+from .plan_file import PLAN_AGAIN
+from .window_settings import WindowSettings
 
 _NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
             "out with nodenet_hosts or --limit")
