@@ -54,6 +54,9 @@ def write_report(arguments: Mapping[str, Any], variables: Mapping[str, Any],
         if arguments["begin"] and dest:
             return begin_report(arguments, dest)
         if arguments["merge"] is None and not arguments["readiness"] and not arguments["audit"]:
+            if arguments["snapshot"].get("preview"):
+                from ..plugin_utils.preview.report import report_preview
+                return report_preview(arguments, dest)
             return report_plan(arguments, dest, variables)
         # A plan does not load the diagnosis.
         from ..plugin_utils.diagnose.report.write import report_audit

@@ -12,6 +12,7 @@ import yaml
 from ansible.errors import AnsibleActionFail
 
 from ...module_utils.option_table import given_options
+from .runtime.private_names import task_of
 
 
 def given_arguments(spec: Mapping[str, Any], arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -24,7 +25,7 @@ def given_arguments(spec: Mapping[str, Any], arguments: Mapping[str, Any]) -> di
 
 def validated_arguments(action: Any, spec: Mapping[str, Any], **rules: Any) -> dict[str, Any]:
     """Return the arguments of a task with their types and defaults. ``rules``: such as ``required_one_of``."""
-    action._task.args = given_arguments(spec, action._task.args)
+    task_of(action).args = given_arguments(spec, task_of(action).args)
     return dict(action.validate_argument_spec(argument_spec=spec, **rules)[1])
 
 

@@ -20,6 +20,7 @@ from ansible.errors import AnsibleError
 from ansible.playbook import Playbook
 
 from ..common.files import COLLECTION
+from ..common.runtime.private_names import ciphertext_of, inventory_of
 from ..common.runtime.templating import as_template, evaluate, with_variables
 from ..common.variables.references import References
 from .variables import is_read
@@ -54,7 +55,7 @@ class OwnPlaybook:
         for number, (play, hosts, sources) in enumerate(self._plays, 1):
             # A play without hosts can still get some from group_by.
             if host in hosts or not hosts:
-                variables = self._variables(play, self._manager._inventory.get_host(host))
+                variables = self._variables(play, inventory_of(self._manager).get_host(host))
                 traits[f"play {number} ({play.get_name()})"] = {
                     "variables": {name: given for name, given in self._values(variables).items()
                                   if given != of_inventory.get(name)},
@@ -76,7 +77,7 @@ class OwnPlaybook:
         except AnsibleError:
             # An earlier play computes the pattern.
             return set()
-        return {host.name for host in self._manager._inventory.get_hosts(pattern, ignore_restrictions=True)}
+        return {host.name for host in inventory_of(self._manager).get_hosts(pattern, ignore_restrictions=True)}
 
     def _values(self, variables: Mapping[str, Any]) -> dict[str, Any]:
         return {name: self._value(given, variables) for name, given in variables.items()
@@ -100,7 +101,7 @@ def _file_of(play: Any) -> Path:
 
 def _plain(given: Any) -> Any:
     """Return a value for JSON. A pull request may lack the password of an encrypted one."""
-    if ciphertext := getattr(given, "_ciphertext", None):
+    if ciphertext := ciphertext_of(given):
         return hashlib.sha256(str(ciphertext).encode()).hexdigest()
     if isinstance(given, Mapping):
         return {str(key): _plain(item) for key, item in given.items()}

@@ -32,6 +32,7 @@ from ..common.cluster.host_nodes import node_candidates
 from ..common.cluster.pod_names import name_endpoints
 from ..common.report.pending import FINISHED
 from ..common.report.results import OUTLOOK, Recorder
+from ..common.runtime.private_names import loader_of
 from ..common.runtime.vault import use_vault_passwords
 from ..common.variables.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ..common.variables.option_variables import rewrite_messages
@@ -52,7 +53,7 @@ _ASSUMED = ("the node was not read. Its options are those of the variables and t
 
 def preview_host(action: Any, variables: Variables, folder: str, results_dir: str) -> bool:
     """Record the results of the task's host, and return False if one has failed. ``folder``: see ``stored.py``."""
-    use_vault_passwords(action._loader)
+    use_vault_passwords(loader_of(action))
     host, facts = _PreviewHost(action, variables, folder), read_facts(folder)
     recorders = {name: Recorder(results_dir, host.name, name) for name in (*host.modules(facts), OUTLOOK)}
     try:

@@ -24,6 +24,7 @@ from ..common.cluster.reading import save_node_cluster, save_snapshot
 from ..common.cluster.reduce import compress, reduce_objects
 from ..common.cluster.selection import select
 from ..common.files import file_errors, write_private
+from ..common.runtime.private_names import loader_of
 from ..common.runtime.templating import as_text
 from ..common.runtime.vault import use_vault_passwords
 from ..common.variables.preview_variables import ManifestSources, manifest_sources, preview_variable, saves_path
@@ -42,7 +43,7 @@ def read_input(action: Any, variables: Variables, source: Mapping[str, Any] | No
 
     The result has no ``path``, so no later task can take a part of the cluster for the input of the nodes.
     """
-    use_vault_passwords(action._loader)
+    use_vault_passwords(loader_of(action))
     reader = PreviewInput(manifest_sources(variables))
     arguments = {"dest": reader.folder}
     if source:

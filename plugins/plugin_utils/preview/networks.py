@@ -8,8 +8,9 @@ from __future__ import annotations
 import re
 
 from ...module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
+from ..common.cluster.object_key import ObjectKey
 from .apply.allocation import networks_among
-from .manifests.objects import ObjectKey, annotations_of, spec_of
+from .manifests.objects import annotations_of, spec_of
 from .manifests.store import ObjectStore
 from .proposal.proposal import Proposal
 

@@ -10,8 +10,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from ...module_utils.kube_proxy.service_edits import ALLOCATED, Field
-
-MARK = "(placeholder)"
+from ..change.report.effect_lines import MARK
 
 
 def mark_placeholders(traffic: dict[str, Any], placeholders: Collection[str]) -> None:

@@ -13,12 +13,14 @@ from ...module_utils.finding import OK
 from ..change.judge.remarks import Remark, Remarks, read_remark
 from ..change.judge.verdict import Harm, Risk
 from ..change.report.entries import Entry, EntryKind
-from ..change.report.fleet import Fleet
+from ..change.report.fleet import Fleet, read_fleet
 from ..change.report.refusal import harm_texts, refused_entries
 from ..change.report.remark_entries import remark_text
+from ..change.report.write import report_fleet
 from ..common.report.groups import read_results
 from ..common.report.host_ranges import compact_hosts
 from ..common.report.junit import FAILURE, Case
+from ..common.report.results import results_folder
 from ..common.report.values import first_of
 from .networks import networks_in
 from .stored import REMARKS, key_in, read_facts
@@ -144,6 +146,14 @@ class PreviewReport:
             without_services = [manifest for manifest in changing if not manifest["services"]]
             causes = of_kind or without_services or changing or self._facts.manifests
         return tuple(dict.fromkeys([*known, *(manifest["file"] for manifest in causes)]))
+
+
+def report_preview(arguments: Mapping[str, Any], dest: Path | None) -> dict[str, Any]:
+    """Write and print the report of a preview. Return the result of ``plan_report``, whose options it gets."""
+    results, folder = results_folder(arguments["results_dir"] or ""), arguments["snapshot"]["preview"]
+    remarks = read_remarks(folder, results, arguments["hosts"])
+    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks, has_all_hosts=True)
+    return report_fleet(fleet, arguments, dest, PreviewReport(folder, remarks, fleet))
 
 
 def read_remarks(folder: str, results: Path, hosts: Iterable[str]) -> Remarks:

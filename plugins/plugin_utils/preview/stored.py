@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..change.judge.remarks import Remark, read_remark
-from .manifests.objects import ObjectKey
+from ..common.cluster.object_key import ObjectKey
 
 #: The cluster files with the fields of ``ObjectDifference``, and the file with the Nodes.
 OBJECT_FILES = ("same.json.gz", "before.json.gz", "after.json.gz")

@@ -15,10 +15,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview import PreviewRequest, preview
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import report_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import ManifestSources
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.host_remarks import host_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.input import PreviewInput
+from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.report import report_preview
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.stored import OBJECT_FILES, REMARKS, read_facts
 
 NODES = {"node1": ["192.0.2.11", "192.0.2.111"], "node2": ["192.0.2.12"]}
@@ -52,8 +52,8 @@ def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), m
             results.update({name: {"failed": True, "msg": "timed out"} for name in failing})
         for name, result in results.items():
             (folder / "results" / host / f"{name}.json").write_text(json.dumps(result))
-    report = report_plan({"results_dir": str(folder / "results"), "hosts": list(NODES), "errors": {}, "fail_on": [],
-                          "snapshot": snapshot, "window": {}, "details": False}, folder, {})
+    report = report_preview({"results_dir": str(folder / "results"), "hosts": list(NODES), "errors": {}, "fail_on": [],
+                             "snapshot": snapshot, "window": {}, "details": False}, folder)
     assert failing or not report["failed_hosts"], report["table"]
     plan = json.loads((folder / "plan.json").read_text()) if report.get("plan_json") else {}
     return {**report, "entries": plan.get("entries"), "verdict": plan.get("verdict")}

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.text_enum import TextEnum
-from ...preview.manifests.objects import ObjectKey
+from ...common.cluster.object_key import ObjectKey
 
 _NOT_EVALUATED = "the effect on traffic is not evaluated"
 

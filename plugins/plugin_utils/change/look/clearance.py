@@ -14,6 +14,7 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.host_notes import HostNotes
+from ...common.runtime.private_names import hide_source
 from ...common.variables.settings import Options
 from ..judge.gate import Gate
 from .host_record import HostRecord, digest_of
@@ -78,8 +79,7 @@ def take_refusal(host: str) -> str:
 def stop_if_refused(host: str, task: Any) -> None:
     """Raise ``AnsibleActionFail`` if the run of a host was refused. ``task``: Ansible's object."""
     if take_refusal(host):
-        # Otherwise, Ansible prints the lines of our file that define the task.
-        task._ds = None
+        hide_source(task)
         raise AnsibleActionFail(STOPPED)
 
 

@@ -12,6 +12,7 @@ from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.connection import ConnectionBase
 
 from ...common.report.results import UNREACHABLE
+from ...common.runtime.private_names import connection_of, port_of
 from ...common.variables.settings import Variables
 
 _SSH_PORT = 22
@@ -36,7 +37,7 @@ def reconnect(connection: Any) -> None:
 
 def server_of(action: Any, variables: Variables) -> dict[str, Any] | None:
     """Return the option ``keep_reachable`` for the host of a task; None if Ansible runs on that host itself."""
-    if str(action._connection.transport).rpartition(".")[2] == "local":
+    if str(connection_of(action).transport).rpartition(".")[2] == "local":
         return None
     host = variables.get("ansible_host") or variables.raw["inventory_hostname"]
-    return {"host": str(host), "port": int(variables.get("ansible_port") or action._play_context.port or _SSH_PORT)}
+    return {"host": str(host), "port": int(variables.get("ansible_port") or port_of(action) or _SSH_PORT)}

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import Any
@@ -19,7 +19,9 @@ from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import ExpectationRequest
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
+from ....module_utils.reconcile.outlook_fields import FoundUse
 from ...common.cluster.host_nodes import node_candidates
+from ...common.cluster.known_pods import noted_client_names
 from ...common.cluster.reduce import ReducedFile
 from ...common.node.rule_request import reduced_cluster
 from ...common.variables.expect_variables import requested_entry
@@ -104,3 +106,10 @@ class HostExport:
         addresses = words.union(*named.values(), *(own if node in nodes else own[:1]
                                                    for node, own in pods.by_node.items()))
         return {address: pods.node_by_address[address] for address in addresses & pods.node_by_address.keys()}, named
+
+
+def name_clients(use: FoundUse, checksums: Iterable[str]) -> None:
+    """Add the names that the cluster files with these checksums have for the clients."""
+    clients = {path["client"] for paths in use["paths"].values() for path in paths}
+    use["names"] = {address: name for sha256 in checksums for address, name in noted_client_names(sha256).items()
+                    if address in clients}

@@ -23,6 +23,7 @@ from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ...common.node.role_arguments import persist_arguments, prepare_arguments
 from ...common.node.rule_request import RuleRequest, RuleRequests
 from ...common.runtime.inner_action import load_action
+from ...common.runtime.private_names import remove_sent_files, task_of
 from ...common.runtime.python import NEWER_PYTHON, run_on_node
 from ...common.runtime.transfer import remote_state_dir
 from ...common.variables.role_defaults import HOST_DEFAULTS
@@ -162,7 +163,7 @@ class HostSteps:
                          "outlook": self._for_outlook(requests) if is_check else None}
             outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
         finally:
-            action._remove_tmp_path(action._connection._shell.tmpdir)
+            remove_sent_files(action)
         if outcome.get("failed"):
             return outcome
         self._outcomes.append(outcome)
@@ -217,7 +218,7 @@ class HostSteps:
 
     def _load(self, module: str, is_check: bool) -> Any:
         action = load_action(self._action, KUBE_PROXY, module, {}, self._variables.templar)
-        action._task.check_mode = is_check
+        task_of(action).check_mode = is_check
         return action
 
     def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:

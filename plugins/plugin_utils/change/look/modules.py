@@ -19,6 +19,7 @@ from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryPro
 from ....module_utils.reconcile.result import CAUSES, edits_in
 from ...common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ...common.runtime.inner_action import load_action
+from ...common.runtime.private_names import remove_sent_files, task_of
 from ...common.runtime.python import run_on_node
 from ...common.variables.expect_variables import read_expectations
 from ...common.variables.role_defaults import ROLE_DEFAULTS
@@ -36,10 +37,9 @@ from ..judge.floating_ips import places_by_objects
 from ..judge.gate import Gate
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
-from ..report.use import name_clients
 from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
 from .connection import server_of
-from .host_export import HostExport
+from .host_export import HostExport, name_clients
 from .host_record import STORED, HostRecord, ReviewStage, StepResult
 from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
 from .play_entries import entries_of_play
@@ -191,7 +191,7 @@ class NodeModules:
         """Return the result of a module that has a task of its own. Raises ``AnsibleError``."""
         self._demands = demands
         self._add_demands(module, options)
-        known = self._result(module, options, bool(self.action._task.check_mode))
+        known = self._result(module, options, bool(task_of(self.action).check_mode))
         return self._with_contradictions(module, options, self._steps.with_ansible_fields(known.for_task()))
 
     def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
@@ -249,13 +249,13 @@ class NodeModules:
     def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Return the result of a command of ``commands/plan_commands.py``."""
         action = load_action(self.action, KUBE_PROXY, KUBE_PROXY, {}, self.variables.templar)
-        action._task.check_mode = True
+        task_of(action).check_mode = True
 
         def run() -> dict[str, Any]:
             try:
                 return run_on_node(action, f"metal.nodenet.{name}", arguments, self._values)
             finally:
-                action._remove_tmp_path(action._connection._shell.tmpdir)
+                remove_sent_files(action)
 
         return self._outcome_of(run)
 
@@ -271,7 +271,7 @@ class NodeModules:
 
     def _run_module(self, module: str) -> dict[str, Any]:
         demands, options = self._demands, self._demanded(module, self.variables)
-        known = self._result(module, options, demands.is_judged_later or bool(self.action._task.check_mode))
+        known = self._result(module, options, demands.is_judged_later or bool(task_of(self.action).check_mode))
         self.sent[module], result = known.sent, self._steps.with_ansible_fields(known.result)
         result = self._with_contradictions(module, options, result)
         self.record.judged[module], self.record.followed[module] = judged_digest(options), bool(result.get("followed"))
@@ -301,7 +301,7 @@ class NodeModules:
         if demands.is_judged_later:
             leave_to_verdict(module, options, self.gate)
         else:
-            stop_if_refused(self.host, self.action._task)
+            stop_if_refused(self.host, task_of(self.action))
             clear_for_writing(module, options, self.record, self.gate, demands.is_pinned, bool(self.expectations))
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from ansible.errors import AnsibleError
 from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import ExpectationRequest, as_json, from_json
 from ...common.files import once_per_run
+from ...common.runtime.private_names import play_id, task_of
 from ...common.runtime.templating import evaluate
 from ...common.variables.entry_lists import EXPECT
 from ...common.variables.expect_variables import read_expectations
@@ -37,7 +38,7 @@ def entries_of_play(action: Any, variables: Variables) -> list[Expectation]:
     hosts = variables.raw.get("ansible_play_hosts_all", ())
     if len(hosts) < 2:
         return []
-    text = once_per_run(C.DEFAULT_LOCAL_TMP, f"expectations {action._task.get_play()._uuid}", (), read)
+    text = once_per_run(C.DEFAULT_LOCAL_TMP, f"expectations {play_id(task_of(action).get_play())}", (), read)
     return list(from_json(text).of_other_hosts)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, Protocol
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
@@ -20,10 +20,9 @@ from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ...common.cluster.file import load_items
 from ...common.report.values import first_of
-from ...common.variables.settings import KUBE_PROXY
+from ...common.variables.settings import KUBE_PROXY, Options
 from ...common.written import written_so_far
 from ..judge.losses import ShownLosses, node_traffic
-from ..look.modules import NodeModules
 from ..records.store import ReviewStore
 from .module_changes import unreviewed
 from .objects import fixed_part, unreviewed_objects
@@ -32,6 +31,18 @@ from .plan_file import PLAN_AGAIN, is_planned_input, read_plan, snapshot_path
 from .window_settings import WindowSettings
 
 _Results = Mapping[str, Mapping[str, Any]]
+
+
+class CheckedModules(Protocol):
+    """The modules of one host after their check. A comparison asks them why they differ from the plan."""
+
+    IS_ROLE: bool
+
+    def options(self, module: str) -> Options:
+        """Return the options that the variables give a module."""
+
+    def outlook(self, results: _Results) -> dict[str, Any] | None:
+        """Return the entries of the node before and after the change."""
 
 
 class EnforcedPlan:
@@ -85,7 +96,7 @@ class EnforcedPlan:
         """Compare the settings of one host of a run with those that the plan has shown."""
         return weaker_settings(self._pinned("variables", host) or {}, settings, hosts)
 
-    def node_problem(self, host: str, results: _Results, modules: NodeModules) -> str:
+    def node_problem(self, host: str, results: _Results, modules: CheckedModules) -> str:
         """Compare the results of the modules on a host, by module, with the plan."""
         if not self._plan["hosts"].get(host):
             return f"this node is not in {self._name}, or could not be planned"
@@ -122,7 +133,7 @@ class EnforcedPlan:
             if (name in hashes) != (name in results) and (is_pinned or has_changes):
                 yield f"{name} was switched {'on' if name in results else 'off'} after the plan"
 
-    def _differences(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules) -> Iterator[str]:
+    def _differences(self, host: str, module: str, result: Mapping[str, Any], modules: CheckedModules) -> Iterator[str]:
         planned = self._plan["hosts"][host].get(module)
         if planned is None:
             return
@@ -149,7 +160,7 @@ class EnforcedPlan:
             return {**result, "plan_sha256": self._plan["hosts"][host][module]}
         return result
 
-    def _differences_of_followed(self, host: str, module: str, result: Mapping[str, Any], modules: NodeModules,
+    def _differences_of_followed(self, host: str, module: str, result: Mapping[str, Any], modules: CheckedModules,
                                  planned_edits: Sequence[str]) -> Iterator[str]:
         if not result.get("followed"):
             yield f"{module}: it was planned with the objects of nodenet-follow, which this run would replace"

@@ -13,8 +13,7 @@ from ....module_utils.messages import first_names
 from ...common.report.values import first_of
 from ...common.written import written_so_far
 from ..judge.losses import ShownLosses
-from ..look.modules import NodeModules
-from .enforce import EnforcedPlan
+from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
 from .window_settings import WindowSettings
 
@@ -62,7 +61,7 @@ class Window:
         """Whether the modules must separate the movement of endpoints from other changes."""
         return self.has_current_endpoints and (bool(self.plan_name) or self.settings.makes_plan)
 
-    def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], modules: NodeModules) -> str:
+    def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], modules: CheckedModules) -> str:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
         if self.is_strict and any(result.get("is_node") is False for result in results.values()):
             return _NO_NODE

@@ -18,11 +18,12 @@ from ....module_utils.trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOI
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change, Outcome
-from ...preview.placeholders import MARK
 from .causes import CausedChange
 from .entries import EffectLine
 from .line_ends import MAX_TARGETS, join_frontends, join_names
 
+#: Follows an address or port of a preview that the API server has yet to allocate.
+MARK = "(placeholder)"
 IS_ADDED, _REMOVED = "added", "removed"
 #: A line names so many addresses of nodes one by one.
 _MAX_ADDRESSES = 4

@@ -29,11 +29,11 @@ from ...common.report.markdown import (
 from ...common.report.own_values import join_own_values
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
-from ...preview.report import PreviewReport
 from ..judge.verdict import Risk
 from .entries import Entry, count_of, counted_as, terminal_lines
 from .expectations import count_expectations
 from .fleet import Fleet
+from .manifests import ManifestReport
 from .refusal import verdict_data, write_command
 
 _HEADER = ("nodes", "module", "changes")
@@ -74,12 +74,12 @@ def format_entries(fleet: Fleet, with_table: bool = False) -> list[tuple[str, bo
             *((printable(line), False) for line in last)]
 
 
-def format_counts(fleet: Fleet, preview: PreviewReport | None = None) -> list[str]:
+def format_counts(fleet: Fleet, preview: ManifestReport | None = None) -> list[str]:
     """Return the lines that end the summary in the terminal."""
     return list(filter(None, [count_of(fleet.entries), *_about_hosts(fleet, preview)]))
 
 
-def format_preview(preview: PreviewReport | None) -> list[str]:
+def format_preview(preview: ManifestReport | None) -> list[str]:
     """Return the lines about the manifests of a preview for the terminal; none for a plan."""
     sections = {**preview.sections(), "REFUSED": preview.refused} if preview else {}
     lines = []
@@ -103,7 +103,7 @@ def format_movement(fleet: Fleet) -> str:
     return f"{moved}. Apply reads them again"
 
 
-def format_summary(fleet: Fleet, preview: PreviewReport | None = None, equal: Collection[str] = ()) -> str:
+def format_summary(fleet: Fleet, preview: ManifestReport | None = None, equal: Collection[str] = ()) -> str:
     """Return the number of hosts with changes, without changes and with errors. ``equal`` are counted separately."""
     unchanged = sum(len(group.hosts) for group in fleet.groups if not group.changed)
     total = len(set(fleet.failed).union(*(group.hosts for group in fleet.groups)))
@@ -117,12 +117,12 @@ def format_summary(fleet: Fleet, preview: PreviewReport | None = None, equal: Co
     return f"{caveat}{counted_as(total, 'node', 'nodes')}: {', '.join(filter(None, parts))}"
 
 
-def format_hosts(fleet: Fleet, preview: PreviewReport | None = None) -> str:
+def format_hosts(fleet: Fleet, preview: ManifestReport | None = None) -> str:
     """Return the same for people, with the number of hosts that were left out."""
     return ". ".join(_about_hosts(fleet, preview))
 
 
-def _about_hosts(fleet: Fleet, preview: PreviewReport | None) -> Iterator[str]:
+def _about_hosts(fleet: Fleet, preview: ManifestReport | None) -> Iterator[str]:
     if fleet.expectations:
         yield count_expectations(fleet.expectations)
     yield format_summary(fleet, preview, fleet.equal_rules)
@@ -130,7 +130,7 @@ def _about_hosts(fleet: Fleet, preview: PreviewReport | None) -> Iterator[str]:
         yield f"Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
 
 
-def format_headline(fleet: Fleet, preview: PreviewReport | None = None) -> str:
+def format_headline(fleet: Fleet, preview: ManifestReport | None = None) -> str:
     """Return the title of a page, which says whether there are losses."""
     answers = {Risk.LOSS: "has losses", Risk.UNKNOWN: "may have losses", Risk.NO_LOSS: "has no losses"}
     headline = f"{'The preview' if preview else 'The plan'} {answers[fleet.verdict.risk]}"
@@ -140,7 +140,7 @@ def format_headline(fleet: Fleet, preview: PreviewReport | None = None) -> str:
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
-                    preview: PreviewReport | None = None, name: str = PLAN_REPORT, pin: str = "") -> str:
+                    preview: ManifestReport | None = None, name: str = PLAN_REPORT, pin: str = "") -> str:
     """Return the content of ``plan.md``, or of the review of a role, which must fit into a comment.
 
     These are the verdict, the command, the summary, and the details: the items of ``about``, the table, the lines of
@@ -209,7 +209,7 @@ def group_data(fleet: Fleet) -> list[dict[str, Any]]:
             for group in fleet.groups]
 
 
-def _heading(fleet: Fleet, preview: PreviewReport | None) -> list[str]:
+def _heading(fleet: Fleet, preview: ManifestReport | None) -> list[str]:
     lines = ["# Preview" if preview else "# Plan", "", f"{format_hosts(fleet, preview)}.", "",
              f"**{format_headline(fleet, preview)}.**", ""]
     refused = preview.refused if preview else []

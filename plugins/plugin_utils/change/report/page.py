@@ -13,14 +13,14 @@ from ...common.report.changes import format_options
 from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.page.content import Page
 from ...common.report.traffic import PLAN
-from ...preview.report import PreviewReport
 from .fleet import Fleet
 from .formats import WINDOW_NOTE, first_warnings, format_headline, format_hosts
+from .manifests import ManifestReport
 from .refusal import write_command
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
-              preview: PreviewReport | None = None, name: str = "plan", pin: str = "") -> Page:
+              preview: ManifestReport | None = None, name: str = "plan", pin: str = "") -> Page:
     """Return the page of a plan. ``window``: lines about the change window, by subject. ``name``: of its files."""
     failed: dict[str, list[str]] = {}
     for host, error in fleet.failed.items():

@@ -6,11 +6,10 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ....module_utils.messages import join_first
 from ....module_utils.reconcile.outlook_fields import FoundUse, UsedPath
-from ...common.cluster.known_pods import noted_client_names
 from ...common.report.host_ranges import compact_hosts
 from .causes import CausedChange, HostEdits
 from .entries import ADDED, Entry, EntryKind, LossUse, counted_as
@@ -18,13 +17,6 @@ from .entries import ADDED, Entry, EntryKind, LossUse, counted_as
 _MAX_NAMES = 3
 #: Paths, each with the change that loses it.
 _Paths = Sequence[tuple[CausedChange, UsedPath]]
-
-
-def name_clients(use: FoundUse, checksums: Iterable[str]) -> None:
-    """Add the names that the cluster files with these checksums have for the clients."""
-    clients = {path["client"] for paths in use["paths"].values() for path in paths}
-    use["names"] = {address: name for sha256 in checksums for address, name in noted_client_names(sha256).items()
-                    if address in clients}
 
 
 def with_use(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:

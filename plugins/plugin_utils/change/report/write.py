@@ -17,7 +17,6 @@ from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.output import print_report
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
-from ...preview.report import PreviewReport, read_remarks
 from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
@@ -34,6 +33,7 @@ from .formats import (
     group_data,
     plan_data,
 )
+from .manifests import ManifestReport
 from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
 from .refusal import advice, pin_option
@@ -44,15 +44,18 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
 
     ``arguments``: its options. ``variables``: those of each host.
     """
-    results, folder = results_folder(arguments["results_dir"] or ""), arguments["snapshot"].get("preview")
-    remarks = read_remarks(folder, results, arguments["hosts"]) if folder else {}
-    beyond_limit = arguments["snapshot"].get("beyond_limit", 0)
-    fleet = read_fleet(results, arguments["hosts"], arguments["errors"], remarks=remarks if folder else None,
-                       has_all_hosts=not beyond_limit)
-    fleet.beyond_limit = beyond_limit
-    preview = PreviewReport(folder, remarks, fleet) if folder else None
-    if not preview and arguments["snapshot"].get("calico"):
+    hosts, errors, snapshot = arguments["hosts"], arguments["errors"], arguments["snapshot"]
+    has_all_hosts = not snapshot.get("beyond_limit")
+    fleet = read_fleet(results_folder(arguments["results_dir"] or ""), hosts, errors, has_all_hosts=has_all_hosts)
+    fleet.beyond_limit = snapshot.get("beyond_limit", 0)
+    if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
+    return report_fleet(fleet, arguments, dest)
+
+
+def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
+                 preview: ManifestReport | None = None) -> dict[str, Any]:
+    """Like :func:`report_plan`, for hosts that are already judged."""
     fail_on = plan_fails_on(arguments["fail_on"])
     paths = {}
     if dest:
@@ -96,7 +99,7 @@ def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
 
 
 def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
-                given_window: Mapping[str, Any] | None = None, preview: PreviewReport | None = None) -> dict[str, str]:
+                given_window: Mapping[str, Any] | None = None, preview: ManifestReport | None = None) -> dict[str, str]:
     """Write the page, the Markdown and the JSON of a plan, and return their paths as return values of the module."""
     about = _about_plan(fleet, snapshot, preview)
     more: dict[str, Any] = {"pins": stored_pins(fleet.pins)}
@@ -122,7 +125,7 @@ def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
     return {"plan_json": json_path, "plan_md": markdown_path, **paths}
 
 
-def _about_plan(fleet: Fleet, snapshot: dict[str, Any], preview: PreviewReport | None) -> dict[str, str]:
+def _about_plan(fleet: Fleet, snapshot: dict[str, Any], preview: ManifestReport | None) -> dict[str, str]:
     about = about_report(snapshot)
     if fleet.reviews:
         about["endpoints"] = format_movement(fleet)

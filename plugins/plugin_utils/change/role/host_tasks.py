@@ -19,6 +19,7 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import LOST_VALUE
 from ....module_utils.reconcile.result import CAUSES
 from ...common.report.results import error_of, recordable
+from ...common.runtime.private_names import play_id, task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.selection.host_pattern import count_beyond_limit
 from ...common.step import INPUT_ERRORS
@@ -62,7 +63,7 @@ class HostReview:
     def __init__(self, action: Any, variables: Variables) -> None:
         """``action``: the plugin of the task."""
         self._action, self._variables = action, variables
-        self._is_check, self._play = bool(action._task.check_mode), action._task.get_play()
+        self._is_check, self._play = bool(task_of(action).check_mode), task_of(action).get_play()
         self._host = str(variables.raw["inventory_hostname"])
         self._record = HostRecord.read(self._host)
 
@@ -78,7 +79,7 @@ class HostReview:
         role = RoleSteps(self._action, self._variables, record)
         if role.is_removal and not role.gate.refused:
             return shown_as_skipped()
-        record.begin_review(f"{self._play._uuid}-{role.name}")
+        record.begin_review(f"{play_id(self._play)}-{role.name}")
         try:
             record.steps = role.expected_steps()
         except (AnsibleError, ValueError):
@@ -107,8 +108,8 @@ class HostReview:
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
 
     def _prepare(self, role: RoleSteps, has_modules: bool) -> None:
-        finish_earlier_uses(str(self._play._uuid), waits=self._is_check)
-        stop_if_refused(self._host, self._action._task)
+        finish_earlier_uses(play_id(self._play), waits=self._is_check)
+        stop_if_refused(self._host, task_of(self._action))
         if has_modules:
             if role.report_folder:
                 remove_last_review(role)
@@ -153,10 +154,10 @@ class HostReview:
         """Return the running use, with what this host knows about it."""
         use = store.use(self._record.review)
         if use is None:
-            uses_so_far = sum(name.startswith(str(self._play._uuid)) for name in self._record.reviews)
+            uses_so_far = sum(name.startswith(play_id(self._play)) for name in self._record.reviews)
             use = ReviewedUse(self._record.review, role.name, self._hosts("ansible_play_hosts_all"),
                               later_hosts(uses_so_far), self._is_check and not role.is_removal,
-                              count_beyond_limit(self._variables, self._action._task))
+                              count_beyond_limit(self._variables, task_of(self._action)))
             store.uses.append(use)
         use.report_folder = role.report_folder or use.report_folder
         use.is_pinned |= role.is_pinned
@@ -225,7 +226,7 @@ class HostReview:
 
     def refuse(self) -> dict[str, Any]:
         """Fail on a host whose summary has a refusal."""
-        stop_if_refused(self._host, self._action._task)
+        stop_if_refused(self._host, task_of(self._action))
         return {}
 
     def _judge_writes(self, store: ReviewStore, use: ReviewedUse, records: list[HostRecord]) -> None:

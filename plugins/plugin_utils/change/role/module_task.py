@@ -12,6 +12,7 @@ from ansible.errors import AnsibleError
 from ...common.module_task import run_task
 from ...common.report.diff import IS_SUMMARISED
 from ...common.report.results import error_of
+from ...common.runtime.private_names import task_of
 from ...common.variables.evaluated_once import HAS_LOOK
 from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
 from ..look.clearance import forget_handled_refusal
@@ -25,8 +26,8 @@ from .steps import RoleSteps
 
 def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     """Return the result of a task. ``action``: its plugin, that of ``kube_nat_chains``."""
-    module, host = action._task.action.rpartition(".")[2], str(variables.raw["inventory_hostname"])
-    is_check, record = bool(action._task.check_mode), HostRecord.read(host)
+    module, host = task_of(action).action.rpartition(".")[2], str(variables.raw["inventory_hostname"])
+    is_check, record = bool(task_of(action).check_mode), HostRecord.read(host)
     if HAS_LOOK not in variables.raw:
         # The record belongs to an earlier use of a role.
         record = HostRecord(host, reviews=record.reviews)
@@ -51,7 +52,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         return dict(action.with_loop_warning(result, options, variables.raw))
 
     try:
-        result = run_task(action._task, variables, run_module, find_stored)
+        result = run_task(task_of(action), variables, run_module, find_stored)
     except AnsibleError as error:
         # The summary names the error, also if the play ignores or rescues it.
         record.error = f"{module}: {error.message}" if is_reviewed else ""

@@ -14,6 +14,7 @@ from ansible.errors import AnsibleError
 from ansible.playbook.block import Block
 from ansible.template import Templar
 
+from ...common.runtime.private_names import inventory_of
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
 
@@ -34,7 +35,7 @@ class RoleUse(NamedTuple):
         manager = self.play.get_variable_manager()
         with suppress(AnsibleError):
             pattern = evaluate(Templar(self.play.get_loader(), manager.get_vars(play=self.play)), self.play.hosts)
-            return [host.name for host in manager._inventory.get_hosts(pattern, ignore_restrictions=True)]
+            return [host.name for host in inventory_of(manager).get_hosts(pattern, ignore_restrictions=True)]
         return []
 
     def value(self, name: str) -> Any:

@@ -11,6 +11,7 @@ from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ...common.runtime.inner_action import module_defaults
+from ...common.runtime.private_names import inherited_tags, task_of
 from ...common.variables.resolver import resolve
 from ...common.variables.role_defaults import ROLE_DEFAULTS
 from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, Variables, is_switched_on
@@ -32,7 +33,7 @@ class RoleSteps(NodeModules):
 
     def __init__(self, action: Any, variables: Variables, record: HostRecord) -> None:
         """``action``: the plugin of the task."""
-        self._task = action._task
+        self._task = task_of(action)
         self.name = "node" if variables.get("nodenet_node_options") else Path(variables.get("role_path")).name
         self.is_removal = bool(variables.raw.get("fleet_removes"))
         super().__init__(action, variables, record=record)
@@ -99,6 +100,6 @@ class RoleSteps(NodeModules):
     def _has_tag(self, tag: str) -> bool:
         """Return whether Ansible would run a task with this tag in the place of this task."""
         task, values = self._task.copy(), self.variables
-        task.tags = [*self._task._parent.tags, "nodenet", tag]
+        task.tags = [*inherited_tags(self._task), "nodenet", tag]
         return bool(task.evaluate_tags(set(values.get("ansible_run_tags") or ["all"]),
                                        set(values.get("ansible_skip_tags") or ()), all_vars=values.raw))

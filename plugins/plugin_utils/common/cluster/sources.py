@@ -26,6 +26,7 @@ from ....module_utils.files.content import InputError, check_not_redacted
 from ....module_utils.messages import join_first
 from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
+from ..runtime.private_names import find_file, loader_of
 from ..runtime.vault import decrypted, use_vault_passwords
 from .file import load_items, no_garbage_collection, parse_documents
 from .old_versions import as_version
@@ -48,16 +49,16 @@ def find_on_controller(action: Any, option: str, paths: Any) -> list[str]:
     Like other modules, this searches relative paths in the directory ``files`` of the role or playbook first.
     From now on, the files can be read with the vault passwords of the task.
     """
-    use_vault_passwords(action._loader)
+    use_vault_passwords(loader_of(action))
     paths = check_type_list(paths)
     if len(paths) > 1:
         # Ansible splits a text at commas, which can also be part of one path.
         with suppress(AnsibleError):
-            return [str(action._find_needle("files", ",".join(map(str, paths))))]
+            return [find_file(action, ",".join(map(str, paths)))]
     found = []
     for path in paths:
         try:
-            found.append(str(action._find_needle("files", str(path))))
+            found.append(find_file(action, str(path)))
         except AnsibleError as error:
             places = "" if os.path.isabs(str(path)) else f": {error}"
             raise ClusterFileError(f"{option}: {path} was not found on the controller{places}") from None

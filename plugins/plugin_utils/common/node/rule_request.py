@@ -26,6 +26,7 @@ from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
 from ..cluster.sources import find_on_controller
+from ..runtime.private_names import task_of
 from ..runtime.transfer import ensure_on_node, remote_state_dir
 from ..variables.evaluated_once import evaluated_once
 from ..variables.option_variables import rewrite_messages
@@ -93,7 +94,7 @@ class RuleRequests:
             if arguments.get("cluster") and not boolean(arguments.get("remote_src"), strict=False):
                 source = self._send_cluster_file(arguments)
             if source:
-                is_own_host = not self._action._task.delegate_to and not arguments.get("saves")
+                is_own_host = not task_of(self._action).delegate_to and not arguments.get("saves")
                 variables = Variables.of_task(self._action, self._variables)
                 arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"), variables,
                                                                is_own_host)
@@ -117,6 +118,6 @@ class RuleRequests:
             self._paths[in_cache], cached = ensure_on_node(self._action, source.path, source.sha256, folder, file_name)
             display.vv(f"nodenet: {file_name} {'is there' if cached else 'was sent'}")
         arguments.update(cluster=[self._paths[in_cache]], remote_src=True, cluster_sha256=source.sha256)
-        if self._action._task.action.rpartition(".")[2] in MODULE_ORDER and (stamp := noted_stamp(source.sha256)):
+        if task_of(self._action).action.rpartition(".")[2] in MODULE_ORDER and (stamp := noted_stamp(source.sha256)):
             arguments["cluster_versions"] = stamp
         return source

@@ -16,6 +16,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
 from ..host_notes import HostNotes
+from ..runtime.private_names import display_lock
 
 #: The report that ``playbooks/callback_plugins/nodenet_report.py`` will print. Ansible may mask the keys of a result.
 _WAITING_REPORT = HostNotes("waiting-report")
@@ -56,7 +57,7 @@ def _shows_on_stderr() -> bool:
 def flush() -> None:
     """Write what the main process has printed. In a pipe or file, it otherwise appears only with the next task."""
     # Ansible holds this lock while it forks, so no task inherits a stream that another thread has locked.
-    with Display()._lock, suppress(OSError):
+    with display_lock(), suppress(OSError):
         sys.stdout.flush()
 
 

@@ -31,6 +31,7 @@ from ....module_utils.messages import short_repr
 from ....module_utils.option_table import given_options, is_set
 from ....module_utils.state_dir import DEFAULT_PATH
 from ..arguments import given_arguments
+from ..runtime.private_names import task_of, templar_of
 from ..runtime.templating import as_text, evaluate, with_variables
 from .blank_variables import blanks_in, is_role_default
 from .entry_lists import SEPARATOR, join_entries, parts_of
@@ -97,7 +98,7 @@ class Variables:
     @classmethod
     def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
         """Return the variables of the task that an action plugin runs."""
-        return cls(task_vars or {}, action._templar, action._task.get_variable_manager().extra_vars)
+        return cls(task_vars or {}, templar_of(action), task_of(action).get_variable_manager().extra_vars)
 
     def get(self, name: str) -> Any:
         """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""

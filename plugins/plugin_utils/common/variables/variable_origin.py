@@ -9,6 +9,7 @@ from typing import Any
 
 from ansible.vars.manager import VariableManager
 
+from ..runtime.private_names import inventory_of
 from .settings import Variables
 
 
@@ -21,6 +22,6 @@ def is_set_beside_inventory(name: str, variables: Variables, task: Any) -> bool:
     if name in manager.get_vars(play=task.get_play(), task=task):
         return True
     # A new manager lacks what set_fact and include_vars have set. Ansible parses each file of the inventory once.
-    host = manager._inventory.get_host(variables.raw["inventory_hostname"])
-    of_inventory = VariableManager(task.get_loader(), manager._inventory).get_vars(host=host)
+    host = inventory_of(manager).get_host(variables.raw["inventory_hostname"])
+    of_inventory = VariableManager(task.get_loader(), inventory_of(manager)).get_vars(host=host)
     return name not in of_inventory or of_inventory[name] is not variables.raw[name]

@@ -12,7 +12,8 @@ from itertools import chain
 from typing import Any
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, spec_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, RejectedField, spec_of
 from ..manifests.store import ObjectStore
 from .apply import claimed_values
 

@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, RejectedField
 from .allocation import Allocator, family_name
 
 _SINGLE, _PREFER, _REQUIRE = "SingleStack", "PreferDualStack", "RequireDualStack"

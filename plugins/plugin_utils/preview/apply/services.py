@@ -8,7 +8,8 @@ from __future__ import annotations
 from typing import Any
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ..manifests.objects import ApiObject, ObjectKey, spec_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, spec_of
 from .allocation import Allocator
 from .cluster_ips import assign_cluster_ips
 from .service_checks import check_service, has_health_check, has_node_ports, is_external

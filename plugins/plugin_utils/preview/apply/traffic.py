@@ -10,7 +10,8 @@ from typing import Any
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.kube_proxy.versions import PROXY_NAME_LABEL
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.store import ObjectStore, service_of
 from .merge import port_identity
 

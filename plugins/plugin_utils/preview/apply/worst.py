@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from ..manifests.manifests import Manifest
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, spec_of
+from ..manifests.objects import ApiObject, RejectedField, spec_of
 from .apply import content_of
 from .merge import port_identity
 from .services import with_defaults

@@ -11,9 +11,10 @@ from typing import Any, NamedTuple
 
 from ....module_utils.cluster.kept_fields import SERVICE_LABEL
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
+from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import family_name
 from ..apply.cluster_ips import families_of
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.templates import declared_ports
 from .hints import ZONE_LABEL, add_hints, hint_mode, is_ready
 

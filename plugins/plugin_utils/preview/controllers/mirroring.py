@@ -10,9 +10,10 @@ from itertools import product
 
 from ....module_utils.cluster.kept_fields import SERVICE_LABEL
 from ....module_utils.cluster.lenient import mappings_among
+from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import family_name
 from ..manifests.field_types import check_fields
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, annotations_of, labels_of, spec_of
+from ..manifests.objects import ApiObject, RejectedField, annotations_of, labels_of, spec_of
 from ..manifests.schemas import ENDPOINTS
 from .endpoints import MANAGED_BY, MIRRORING_CONTROLLER
 

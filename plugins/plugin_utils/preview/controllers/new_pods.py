@@ -11,9 +11,10 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
+from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import EXAMPLE_RANGES, family_name, highest_first, networks_among
 from ..apply.other_kinds import floating_ips
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.store import ObjectStore
 from ..manifests.templates import Workload
 from .endpoints import pod_addresses

@@ -9,7 +9,8 @@ from collections import defaultdict
 from collections.abc import Container, Iterator
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ..manifests.objects import ApiObject, ObjectKey, labels_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, labels_of
 from ..manifests.templates import Workload
 
 POD_NAME_LABEL, POD_INDEX_LABEL = "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Any
 
-from ..manifests.objects import ApiObject, ObjectKey, labels_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, labels_of
 
 
 class PodIndex:

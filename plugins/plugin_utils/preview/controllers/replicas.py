@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from itertools import count
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.store import ObjectStore
 from ..manifests.templates import CONTAINER_LISTS, Workload
 from .hints import is_ready

@@ -12,7 +12,8 @@ from typing import Any
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ...common.cluster.known_pods import KnownPods
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ...common.cluster.object_key import ObjectKey
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.store import ObjectStore, slices_by_service
 from ..manifests.templates import declared_ports, is_transient
 from .endpoints import (

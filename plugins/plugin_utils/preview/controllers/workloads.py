@@ -13,8 +13,9 @@ from typing import NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from ..manifests.manifests import Manifest, ObjectEdit
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, labels_of, spec_of
+from ..manifests.objects import ApiObject, RejectedField, labels_of, spec_of
 from ..manifests.store import ObjectStore
 from ..manifests.templates import BUILT_IN, UnselectedTemplate, Workload, can_have_pods
 from .new_pods import NewPods

@@ -12,7 +12,8 @@ from typing import NamedTuple
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mapping_in
 from ...change.judge.remarks import Remark, RemarkLevel
-from .objects import ApiObject, ObjectKey, RejectedField, annotations_of, key_of
+from ...common.cluster.object_key import ObjectKey
+from .objects import ApiObject, RejectedField, annotations_of, key_of
 
 HELM_HOOK = "helm.sh/hook"
 _TEST_HOOKS = ("test", "test-success", "test-failure")

@@ -12,8 +12,9 @@ from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from .documents import KUSTOMIZATIONS, read_documents
-from .objects import ApiObject, ObjectKey
+from .objects import ApiObject
 
 _PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
 #: With only these fields, kustomize prints the objects as they are in their files.

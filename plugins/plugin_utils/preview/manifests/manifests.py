@@ -19,11 +19,12 @@ from ....module_utils.cluster.misspellings import meant_key
 from ....module_utils.cluster.reduce import keep_fields
 from ....module_utils.messages import short_repr
 from ...change.judge.remarks import Remark
+from ...common.cluster.object_key import ObjectKey
 from .base import Manifest, compare
 from .documents import PathContent, no_manifest, read_path
 from .field_types import TEXT, check_fields
 from .kustomize import kustomization_remarks, refuse_patches
-from .objects import API_VERSIONS, NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, key_of, spec_of
+from .objects import API_VERSIONS, NAMESPACED_KINDS, ApiObject, RejectedField, key_of, spec_of
 from .schemas import SCHEMAS, SHORT_NAME
 from .templates import can_have_pods
 

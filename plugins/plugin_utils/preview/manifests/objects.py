@@ -5,11 +5,11 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import Any
 
 from ....module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
 from ....module_utils.cluster.lenient import mapping_in
-from ....module_utils.messages import one_line
+from ...common.cluster.object_key import ObjectKey
 
 ApiObject = dict[str, Any]
 
@@ -21,30 +21,6 @@ API_VERSIONS = {
     "IPPool": _CALICO, "BGPConfiguration": _CALICO, "FelixConfiguration": _CALICO, "WorkloadEndpoint": _CALICO}
 NAMESPACED_KINDS = ("Service", "EndpointSlice", "Pod", "ConfigMap", "WorkloadEndpoint")
 _GROUPS = {kind: {version.rpartition("/")[0] for version in versions} for kind, versions in API_VERSIONS.items()}
-
-
-class ObjectKey(NamedTuple):
-    """Identifies an object. Both API groups of Calico show the same objects, so the group is no part of it."""
-
-    kind: str
-    #: Empty for a kind without namespaces.
-    namespace: str
-    name: str
-
-    @property
-    def full_name(self) -> str:
-        """Such as ``default/shop``."""
-        return f"{self.namespace}/{self.name}" if self.namespace else self.name
-
-    @property
-    def path(self) -> str:
-        """Such as ``Service/default/shop``."""
-        return f"{self.kind}/{self.full_name}"
-
-    @property
-    def title(self) -> str:
-        """Such as ``Service default/shop``."""
-        return f"{one_line(self.kind)} {one_line(self.full_name)}".strip()
 
 
 class RejectedField(ValueError):

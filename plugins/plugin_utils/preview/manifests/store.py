@@ -10,7 +10,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.cluster.kept_fields import SERVICE_LABEL
-from .objects import ApiObject, ObjectKey, key_of, labels_of
+from ...common.cluster.object_key import ObjectKey
+from .objects import ApiObject, key_of, labels_of
 
 
 class ObjectStore:

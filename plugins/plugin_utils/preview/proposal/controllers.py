@@ -11,13 +11,14 @@ from typing import NamedTuple
 
 from ...change.judge.remarks import Remark, RemarkLevel
 from ...common.cluster.known_pods import KnownPods
+from ...common.cluster.object_key import ObjectKey
 from ..controllers.endpoints import pod_addresses
 from ..controllers.mirroring import check_endpoints, is_endpoints, mirrored_slices
 from ..controllers.new_pods import NewPods
 from ..controllers.slice_controller import SliceController
 from ..controllers.workloads import WorkloadChange, WorkloadController
 from ..manifests.manifests import Manifest, ObjectEdit
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, labels_of
+from ..manifests.objects import ApiObject, RejectedField, labels_of
 from ..manifests.store import ObjectStore, service_of, slices_by_service
 from ..remarks.policies import PodChange
 from ..remarks.service_remarks import ServiceReview, ServiceState

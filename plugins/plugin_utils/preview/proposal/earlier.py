@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from ....module_utils.cluster.kinds import kinds_read
 from ....module_utils.cluster.lenient import mapping_in, mappings_among
 from ...common.cluster.known_pods import KnownPods
+from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import Allocator
 from ..apply.apply import claimed_values, intended_object
 from ..apply.other_kinds import stored_object
@@ -27,7 +28,7 @@ from ..controllers.mirroring import check_endpoints, is_endpoints, mirrored_slic
 from ..controllers.ownership import CONTROLLER_LABELS
 from ..manifests.base import Manifest
 from ..manifests.manifests import Manifests, ObjectEdit, valid_evaluated
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, key_of, spec_of
+from ..manifests.objects import ApiObject, RejectedField, key_of, spec_of
 from ..manifests.store import ObjectStore, slices_by_service
 from ..remarks.harmless import EVALUATED_FIELDS
 from .controllers import Controllers

@@ -13,12 +13,13 @@ from typing import Any, NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ...common.cluster.known_pods import KnownPods
+from ...common.cluster.object_key import ObjectKey
 from ..controllers.ownership import Ownership, controller_of, has_owner_of_kind
 from ..controllers.pod_index import PodIndex
 from ..controllers.replicas import Pods, active_pods, common_labels
 from ..manifests.base import HELM_HOOK, Manifest
 from ..manifests.manifests import ObjectEdit
-from ..manifests.objects import ApiObject, ObjectKey, RejectedField, annotations_of, labels_of, spec_of
+from ..manifests.objects import ApiObject, RejectedField, annotations_of, labels_of, spec_of
 from ..manifests.store import ObjectStore
 from ..manifests.templates import CONTAINER_LISTS, Workload, declared_ports, is_transient
 

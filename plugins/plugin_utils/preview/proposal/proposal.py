@@ -13,13 +13,13 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import IS_ALLOCATED
 from ..apply.apply import claimed_values
 from ..apply.tools import Tool
 from ..apply.traffic import ServiceFrontends
 from ..controllers.slice_controller import EXPORT_PODS
 from ..manifests.manifests import Manifests, read_manifests
-from ..manifests.objects import ObjectKey
 from ..manifests.sources import namespace_remarks
 from ..manifests.store import ObjectStore, slices_by_service
 from .earlier import EarlierState, earlier_state

@@ -16,6 +16,7 @@ from ....module_utils.cluster.kinds import CALICO_KINDS, kinds_read, markers
 from ....module_utils.cluster.lenient import value_at
 from ...change.judge.remarks import Remark, RemarkLevel
 from ...common.cluster.known_pods import KnownPods
+from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import Allocator
 from ..apply.apply import claimed_values, content_of, kept_fields, requested_objects
 from ..apply.other_kinds import stored_object
@@ -26,15 +27,7 @@ from ..apply.worst import ToolComparison, ToolRun, comparable
 from ..controllers.endpoints import MANAGED_BY, SLICE_CONTROLLER
 from ..controllers.hints import ZONE_LABEL
 from ..manifests.manifests import Manifest, Manifests, ObjectEdit
-from ..manifests.objects import (
-    NAMESPACED_KINDS,
-    ApiObject,
-    ObjectKey,
-    RejectedField,
-    annotations_of,
-    is_calico_kind,
-    labels_of,
-)
+from ..manifests.objects import NAMESPACED_KINDS, ApiObject, RejectedField, annotations_of, is_calico_kind, labels_of
 from ..manifests.sources import source_remarks
 from ..manifests.store import ObjectStore, service_of
 from ..remarks.policies import policy_remarks

@@ -16,10 +16,11 @@ from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_a
 from ....module_utils.felix.detect.selector import selects
 from ....module_utils.messages import first_names, one_line
 from ...change.judge.remarks import Remark, unknown_remark
+from ...common.cluster.object_key import ObjectKey
 from ..controllers.endpoints import EndpointSource
 from ..controllers.pod_index import PodIndex
 from ..manifests.manifests import ObjectEdit
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.store import ObjectStore
 from ..manifests.templates import declared_ports
 from .field_changes import describe_fields, field_changes

@@ -15,9 +15,10 @@ from ....module_utils.cluster.label_selector import matches_labels
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ....module_utils.messages import first_names, one_line
 from ...change.judge.remarks import Remark, RemarkLevel, unknown_remark
+from ...common.cluster.object_key import ObjectKey
 from ..apply.traffic import ServiceFrontends
 from ..manifests.manifests import Manifests, ObjectEdit, edits_of_cluster
-from ..manifests.objects import ApiObject, ObjectKey, labels_of, spec_of
+from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.templates import declared_ports
 from .policies import is_policy
 from .route_requests import Surroundings, backend_fault, request_remarks

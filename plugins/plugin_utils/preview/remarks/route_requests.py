@@ -16,9 +16,10 @@ from typing import NamedTuple
 from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names, one_line
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from ..apply.traffic import ServiceFrontends
 from ..manifests.manifests import ObjectEdit
-from ..manifests.objects import ApiObject, ObjectKey, spec_of
+from ..manifests.objects import ApiObject, spec_of
 from .route_rules import Backend, Match, RouteRule, is_granted, rules_of
 
 _NO_GRANT = "has no ReferenceGrant for it"

@@ -13,8 +13,9 @@ from typing import Any, NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ....module_utils.messages import one_line
+from ...common.cluster.object_key import ObjectKey
 from ..manifests.manifests import ObjectEdit
-from ..manifests.objects import ApiObject, ObjectKey, spec_of
+from ..manifests.objects import ApiObject, spec_of
 
 _GATEWAY_API = "gateway.networking.k8s.io"
 #: The protocols of the listeners that accept each kind of route.

@@ -12,11 +12,12 @@ from typing import Any, NamedTuple
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.messages import first_names
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from ..controllers.endpoints import EndpointSource
 from ..controllers.hints import is_ready
 from ..controllers.slice_controller import SliceController
 from ..controllers.workloads import WorkloadChange
-from ..manifests.objects import ApiObject, ObjectKey, spec_of
+from ..manifests.objects import ApiObject, spec_of
 from ..manifests.templates import Workload, declared_ports
 from .workload_remarks import obstacle
 

@@ -12,12 +12,13 @@ from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.messages import first_names
 from ...change.judge.remarks import Remark, RemarkLevel
+from ...common.cluster.object_key import ObjectKey
 from ..apply.merge import merge_ports_by_number
 from ..apply.tools import Tool, tool_names
 from ..apply.traffic import TRAFFIC_POLICIES
 from ..controllers.slice_controller import SliceController
 from ..controllers.workloads import WorkloadChange
-from ..manifests.objects import ApiObject, ObjectKey, annotations_of, labels_of, spec_of
+from ..manifests.objects import ApiObject, annotations_of, labels_of, spec_of
 from ..manifests.store import ObjectStore
 from ..manifests.templates import Workload, declared_ports
 

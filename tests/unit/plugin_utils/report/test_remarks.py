@@ -16,9 +16,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_entries import with_remarks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.object_key import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
-from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.manifests.objects import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.report import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.stored import FACTS_FILE, PreviewFacts
 from support.drivers.previews import previewed, sentences

@@ -1,0 +1,75 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads what Ansible's objects keep under private names. ``action`` is the action plugin of a task."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.utils.display import Display
+
+
+def task_of(action: Any) -> Any:
+    """Return the task that an action plugin runs."""
+    return action._task
+
+
+def loader_of(action: Any) -> Any:
+    """Return the ``DataLoader``."""
+    return action._loader
+
+
+def templar_of(action: Any) -> Any:
+    """Return the templar with the variables of the task."""
+    return action._templar
+
+
+def connection_of(action: Any) -> Any:
+    """Return the connection plugin for the task's host."""
+    return action._connection
+
+
+def port_of(action: Any) -> int | None:
+    """Return the port that the play or Ansible's configuration gives the connection."""
+    return action._play_context.port or None
+
+
+def find_file(action: Any, path: str) -> str:
+    """Return where the module ``copy`` would find a file. Raises ``AnsibleError``."""
+    return str(action._find_needle("files", path))
+
+
+def remove_sent_files(action: Any) -> None:
+    """Remove the task's temporary directory on its host."""
+    action._remove_tmp_path(action._connection._shell.tmpdir)
+
+
+def play_id(play: Any) -> str:
+    """Return a text that is equal for all batches of a play, and for no other play."""
+    return str(play._uuid)
+
+
+def inherited_tags(task: Any) -> list[Any]:
+    """Return the tags that a task has from its play, role and blocks."""
+    return list(task._parent.tags)
+
+
+def hide_source(task: Any) -> None:
+    """Keep Ansible from printing the lines that define a task when it fails."""
+    task._ds = None
+
+
+def inventory_of(manager: Any) -> Any:
+    """Return the inventory of a ``VariableManager``."""
+    return manager._inventory
+
+
+def display_lock() -> Any:
+    """Return the lock that Ansible holds while it prints or forks."""
+    return Display()._lock
+
+
+def ciphertext_of(value: Any) -> Any:
+    """Return the encrypted form of a vault value; None for any other value."""
+    return getattr(value, "_ciphertext", None)
