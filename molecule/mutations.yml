@@ -372,7 +372,7 @@
 - what: A pinned run writes on a node whose changes differ from the plan
   tests: tests/integration/change/window/test_protections.py
   test: test_the_role_writes_only_its_plan
-  file: plugins/plugin_utils/change/write/decision.py
+  file: plugins/plugin_utils/change/look/node_plan.py
   old: "if problem := window.node_problem(modules.host, plan.results, modules):"
   new: 'if problem := "":'
 - what: An exact name accepts other connections of its subject

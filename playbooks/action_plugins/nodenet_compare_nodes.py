@@ -5,16 +5,23 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
+    OF_APPLY,
+    ReviewStore,
+    read_records,
+    save_record,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import OF_EXPECTATIONS, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import count_expectations
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import Fleet, judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusal import (
     advice,
     not_as_planned,
@@ -24,24 +31,16 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusa
     with_advice,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import (
-    JUDGED_PATHS,
-    TAKEN_OVER,
-    check_node,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of, results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.evaluated_once import forget_values
 
-#: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
-_COMPARED = HostNotes("compared")
-_RESULTS = "nodenet-compared-results"
 _REFUSED = "the run would break connections, the table shows which. No node was changed"
 
 
@@ -57,45 +56,49 @@ class ActionModule(Step):
         if judges_all:
             return self._judge_all(judges_losses)
         forget_values(self.host)
-        JUDGED_PATHS.discard(self.host)
         try:
-            modules = NodeModules(self, self.variables, cluster)
-            plan, failure = check_node(modules, Window.of_host(self.host), judges_losses)
-            if judges_losses and not failure:
-                if plan.outlook:
-                    plan = plan._replace(results=modules.with_causes(*plan))
-                plan.record(_RESULTS, self.host, modules.gate)
-                if plan.paths:
-                    JUDGED_PATHS.add(self.host, plan.paths)
+            record = self._compare(cluster, judges_losses)
         except INPUT_ERRORS as error:
-            failure = {"failed": True, "msg": str(error)}
-        outcome = outcomes.FAILED if TIMED_OUT.get(self.host) else outcomes.REFUSED
-        if failure and failure.get("unreachable_node"):
-            outcome = outcomes.UNREACHABLE
-        _COMPARED.add(self.host, json.dumps([outcome, error_of(failure or {})]))
-        return shown_as_skipped(bool(failure))
+            record = HostChanges(self.host, error=" ".join(str(error).split()))
+        save_record(OF_APPLY, record)
+        return shown_as_skipped(bool(record.error))
+
+    def _compare(self, cluster: str, judges_losses: bool) -> HostChanges:
+        modules, window = NodeModules(self, self.variables, cluster), Window.of_host(self.host)
+        plan, failure = check_node(modules, window, judges_losses)
+        if failure:
+            return HostChanges(self.host, error=error_of(failure), is_unreachable=bool(failure.get("unreachable_node")))
+        if not (judges_losses and plan.results):
+            return HostChanges(self.host)
+        if plan.outlook:
+            plan = plan._replace(results=modules.with_causes(*plan))
+        return plan.record(self.host, modules.gate, window.shown_losses(self.host))
 
     def _judge_all(self, judges_losses: bool) -> dict[str, Any]:
-        compared = _COMPARED.all()
-        _COMPARED.clear()
-        passed = [host for host, text in compared.items() if not json.loads(text)[1]]
-        fleet = _judge_losses(passed) if judges_losses else Fleet()
+        hosts = self.variables.get("ansible_play_hosts_all")
+        records = read_records(OF_APPLY, sorted(hosts))
+        fleet = _judge_losses([record for record in records.values() if not record.error]) if judges_losses else Fleet()
         losses = _refusals(fleet)
-        compared.update({host: json.dumps([outcomes.REFUSED, problem]) for host, problem in losses.items()})
         groups: dict[tuple[str, str], list[str]] = {}
-        for host in self.variables.get("ansible_play_hosts_all"):
-            outcome, problem = outcomes.FAILED, "its variables are invalid, see the error above"
-            if host in compared:
-                outcome, problem = json.loads(compared[host])
-            if problem:
-                groups.setdefault((outcome, problem), []).append(host)
+        for host in hosts:
+            outcome = Outcome(outcomes.REFUSED, losses[host]) if host in losses else _outcome(records.get(host))
+            if outcome.details:
+                groups.setdefault(outcome, []).append(host)
         if not groups:
             return {}
-        JUDGED_PATHS.clear()
         stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
         message = _message(groups, stopped, has_only_losses=losses.keys() == stopped.keys())
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
                 "msg": with_advice(message, fleet.verdict)}
+
+
+def _outcome(record: HostChanges | None) -> Outcome:
+    """Return why a host stops the run. The details are empty if it is as planned."""
+    if record is None:
+        return Outcome(outcomes.FAILED, "its variables are invalid, see the error above")
+    if record.is_unreachable:
+        return Outcome(outcomes.UNREACHABLE, record.error)
+    return Outcome(outcomes.FAILED if TIMED_OUT.get(record.host) else outcomes.REFUSED, record.error)
 
 
 def _message(groups: dict[tuple[str, str], list[str]], stopped: dict[str, str], has_only_losses: bool) -> str:
@@ -111,13 +114,11 @@ def _refusals(fleet: Fleet) -> dict[str, str]:
             for host in refusing}
 
 
-def _judge_losses(hosts: list[str]) -> Fleet:
+def _judge_losses(records: list[HostChanges]) -> Fleet:
     """Return the verdict with its summary. Note the floating IPs that move, for the check before each batch."""
-    shown = {host: Window.of_host(host).shown_losses(host) for host in hosts}
-    fleet = read_fleet(results_folder(_RESULTS), sorted(hosts), {}, shown)
-    TAKEN_OVER.clear()
-    for address in fleet.verdict.taken_over:
-        TAKEN_OVER.add(address)
+    fleet = judge_fleet(records)
+    with ReviewStore.locked() as store:
+        store.taken_over = sorted(fleet.verdict.taken_over)
     for warning in unused_warnings(fleet.verdict):
         Display().warning(printable(warning))
     lines = terminal_lines([entry for entry in fleet.entries if entry.is_accepted or entry.kind in OF_EXPECTATIONS])

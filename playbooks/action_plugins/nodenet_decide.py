@@ -14,13 +14,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules 
     failure_of,
     task_result,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import demands_of_check
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import note_guard
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import (
-    check_and_approve,
-    demands_of_check,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import check_and_approve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step

@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import Demands, NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan, plain
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_PLAN, save_record
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import PINS, Recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.evaluated_once import forget_values
@@ -38,13 +38,13 @@ class ActionModule(Step):
         modules = NodeModules(self, self.variables, cluster)
         plan = NodePlan(dict(modules.run(Demands(is_judged_later=True, review=current_endpoints))))
         has_failed = any(result.get("failed") for result in plan.results.values())
+        pins = {}
         if not has_failed:
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
-            pins = pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan)
-            Recorder(results_dir, self.host, PINS).write(pins)
+            pins = plain(pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan))
             plan = plan._replace(results=modules.with_causes(*plan))
-        plan.record(results_dir, self.host, modules.gate)
+        save_record(OF_PLAN, plan.record(self.host, modules.gate)._replace(pins=pins))
         FINISHED.add(self.host)
         return shown_as_skipped(has_failed)

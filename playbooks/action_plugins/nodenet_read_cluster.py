@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_se
     planned_input,
     resolve_settings,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_PLAN, begin_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -73,6 +74,7 @@ class ActionModule(Step):
 
             start_pods(self.variables)
         if is_plan:
+            begin_review(OF_PLAN)
             resolve_settings(self.variables, self._task.get_play())
             result = {**result, HAS_SETTINGS: True}
         # A playbook with a report changes no node.

@@ -12,6 +12,7 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window, checked_windows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_APPLY, begin_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
@@ -61,6 +62,7 @@ class ActionModule(Step):
         return {**snapshot, **result, "changed": False}
 
     def _start(self) -> dict[str, Any]:
+        begin_review(OF_APPLY)
         settings = resolve_settings(self.variables, self._task.get_play())
         windows = checked_windows(settings, bool(self._task.check_mode))
         window = windows[self.host]

@@ -14,11 +14,11 @@ from unittest.mock import patch
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 
-from support.drivers.planning import MODULES, ForkedModules
+from support.drivers.planning import MODULES, ForkedModules, record_plan
 from support.generators import random_windows
 from support.generators.random_windows import STRAY
 from support.networks.window_network import NODES, PODS, WindowNetwork, version_of
@@ -89,10 +89,10 @@ class Windows:
     def judge(self, plans, accepted):
         gate, folder = Gate(["losses"], accepted), next(self._folders)
         for host, plan in plans.items():
-            plan.record(str(folder), host, gate)
+            record_plan(plan, folder, host, gate)
         fleet = read_fleet(folder, NODES, {})
         assert fleet.failed.keys() == NODES.keys() - plans.keys()
-        return fleet, any(judge({host: plan.evidence(gate)}, taken_over=fleet.verdict.taken_over).refused
+        return fleet, any(judge({host: plan.record(host, gate).evidence()}, taken_over=fleet.verdict.taken_over).refused
                           for host, plan in plans.items())
 
     def apply(self, inventory, hosts=NODES):

@@ -19,7 +19,8 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import OUTLOOK, Recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import requested_entry
 
 MODULES = {module.__name__.rpartition(".")[2]: module
@@ -57,3 +58,11 @@ class ForkedModules(NodeModules):
         results = self.results(check=True)
         outlook = self.outlook(results)
         return NodePlan(self.with_causes(results, outlook), outlook)
+
+
+def record_plan(plan, folder, host, gate):
+    """Write the results of a ``NodePlan`` as ``read_fleet`` reads them."""
+    for name, result in plan.results.items():
+        Recorder(str(folder), host, name).write({**gate.as_fields(name), **result})
+    if plan.outlook:
+        Recorder(str(folder), host, OUTLOOK).write(plan.outlook)

@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 import time
 
 import pytest
@@ -18,14 +20,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewedUse
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_entries, format_markdown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import (
-    RecordedUse,
-    ReviewedUse,
-    UseRecord,
-    review_uses,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import RecordedUse, review_uses
 
 LOSS = {"service": "shop/web:http", "effects": ["rejected"], "loss": True, "text": "shop/web is rejected"}
 OPEN, REFUSING, ACCEPTING = Gate(), Gate(["losses"]), Gate(["losses"], ["shop/web"])
@@ -35,7 +33,7 @@ FLEET = [f"node{number}" for number in range(1, 31)]
 def record(gate=OPEN, changes=(), outlook=None, **fields):
     result = {"changed": True, "plan_sha256": "a", "traffic": {"count": len(changes), "changes": changes},
               "findings": [], **fields}
-    return UseRecord(NodePlan({"kube_nat_chains": result}).recorded(gate), outlook or {})
+    return NodePlan({"kube_nat_chains": result}, outlook).record("", gate)
 
 
 def use(**records):
@@ -96,3 +94,12 @@ def test_the_result_of_a_look_holds_however_long_other_hosts_take(monkeypatch):
     saved.save()
     monkeypatch.setattr(time, "time", lambda now=time.time(): now + 86400)  # noqa: B008
     assert HostRecord.read(saved.host).results == saved.results
+
+
+@pytest.mark.parametrize("error", ["OSError", "KeyboardInterrupt"])
+def test_an_exception_at_the_exit_fails_the_command(error):
+    script = ("from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role import summary\n"
+              f"def fail(**_options): raise {error}('the summary fails')\n"
+              "summary.finish_earlier_uses = fail")
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert (done.returncode, "the summary fails" in done.stderr) == (2, True)

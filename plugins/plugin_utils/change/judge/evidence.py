@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils.expectations.results import EXPECTED, NodePaths, from_json
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
 from ...common.report.traffic import Traffic
@@ -42,6 +43,22 @@ class Outlook(NamedTuple):
         return ((entry, old.get(entry), new.get(entry)) for entry in {**old, **new} if old.get(entry) != new.get(entry))
 
 
+class JointResult(NamedTuple):
+    """The result of ``commands/outlook.py``: what concerns all modules of a node. None stands for not read."""
+
+    traffic: TrafficEffects | None = None
+    outlook: Outlook | None = None
+    paths: NodePaths | None = None
+    error: str = ""
+
+    @classmethod
+    def of(cls, result: Mapping[str, Any]) -> JointResult:
+        """Parse the answer of a node."""
+        outlook = Outlook(*(result[name] for name in Outlook._fields)) if "after" in result else None
+        paths = from_json(result[EXPECTED]) if EXPECTED in result else None
+        return cls(result.get("traffic"), outlook, paths, error_of(result))
+
+
 class HostEvidence(NamedTuple):
     """The changes of one host, and what it demands of them."""
 
@@ -70,20 +87,15 @@ class HostEvidence(NamedTuple):
         return self.outlook.before.get(FLOATING_IPS, ()) if self.outlook else ()
 
     @classmethod
-    def of(cls, modules: Sequence[ModuleResult], outlook: Mapping[str, Any] | None,
-           shown: ShownLosses | None = None) -> HostEvidence:
+    def of(cls, modules: Sequence[ModuleResult], joint: JointResult, shown: ShownLosses | None = None) -> HostEvidence:
         """Return the evidence in the results of the modules in check mode, and in that of the outlook."""
-        outlook = outlook or {}
         gate = Gate.of_modules({module.name: module.refused_effects for module in modules},
                                list(dict.fromkeys(name for module in modules for name in module.accepted)))
-        traffic = total_traffic(outlook.get("traffic"), [module.traffic for module in modules])
-        has_failed = bool(outlook.get("failed"))
-        entries = Outlook(*(outlook[name] for name in Outlook._fields)) if "after" in outlook else None
+        traffic = total_traffic(joint.traffic, [module.traffic for module in modules])
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
-        paths = from_json(outlook[EXPECTED]) if EXPECTED in outlook else None
-        return cls(gate, traffic, list(_gaps(modules, outlook, traffic)), entries, has_failed, shown, node_port_options,
-                   paths, is_retired(modules), _lockouts(modules))
+        return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
+                   node_port_options, joint.paths, is_retired(modules), _lockouts(modules))
 
 
 def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:
@@ -96,15 +108,15 @@ def is_retired(modules: Sequence[ModuleResult]) -> bool:
         module.name == "kube_nat_chains" and module.plan_sha256 for module in modules)
 
 
-def _gaps(modules: Sequence[ModuleResult], outlook: Mapping[str, Any], traffic: Traffic) -> Iterator[str]:
+def _gaps(modules: Sequence[ModuleResult], joint: JointResult, traffic: Traffic) -> Iterator[str]:
     if traffic.unfinished:
         yield traffic.unfinished
     if traffic.unlisted_losses:
         yield "more connections are lost than a plan can list"
     changing = [module for module in modules if module.changed and (module.plan_sha256 or module.diff)]
-    if outlook.get("failed") and changing:
-        yield f"the joint effect of the modules is unknown ({error_of(outlook)})"
-    if not outlook.get("traffic"):
+    if joint.error and changing:
+        yield f"the joint effect of the modules is unknown ({joint.error})"
+    if not joint.traffic:
         yield from (f"the effects of {module.name} are unknown" for module in changing if not module.traffic)
     yield from (f"the effects of {module.name} are unknown, because it was not compared"
                 for module in modules if not module.is_compared)

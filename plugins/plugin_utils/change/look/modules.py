@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs the modules of one host, for the playbooks plan and apply. ``role_steps.py`` adapts this to the roles."""
+"""Runs the modules of one host, for the playbooks plan and apply. ``role/steps.py`` adapts this to the roles."""
 
 from __future__ import annotations
 

@@ -17,6 +17,7 @@ from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import Options, role_variables
 from ...common.variables.variable_table import VARIABLES, Pin
+from ..records.host_changes import Pins
 from .module_changes import fixed_options
 from .window_settings import STORAGE, WindowSettings
 
@@ -25,8 +26,6 @@ _ENTRIES = {"floating_ip": (FLOATING_IPS, "floating IP"), "calico_masq": (POOLS,
             "service_loop_block": (BLOCKED_RANGES, "blocked range")}
 _LONGEST_VALUE = 60
 _DIGEST = "sha256 "
-#: The parts that a plan pins for one host.
-Pins = Mapping[str, dict[str, Any]]
 
 
 def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: Mapping[str, Mapping[str, Any]],

@@ -8,6 +8,8 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import pickle
+import shutil
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
@@ -17,10 +19,32 @@ from urllib.parse import quote
 from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
-from ..judge.losses import ShownLosses
-from ..role.uses import RecordedUse, ReviewedUse, UseRecord
+from .host_changes import HostChanges
 
 _FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
+#: The names of the reviews of the two playbooks. Each use of a role has a name of its own.
+OF_PLAN, OF_APPLY = "plan", "apply"
+
+
+@dataclass
+class ReviewedUse:
+    """One use of a role in one play, with all its batches."""
+
+    name: str
+    role: str
+    #: The hosts of its play, and those of the uses that follow.
+    hosts: list[str]
+    later_hosts: list[str] = field(default_factory=list)
+    #: Whether it is a part of the command's review. A real run and a removal are not.
+    is_part: bool = True
+    #: The number of hosts that ``--limit`` has left out.
+    beyond_limit: int = 0
+    #: Where the review is saved; empty if it is not.
+    report_folder: str = ""
+    is_pinned: bool = False
+    #: The hosts whose records wait for a verdict, and those whose records later real runs are judged with.
+    waiting: list[str] = field(default_factory=list)
+    passed: list[str] = field(default_factory=list)
 
 
 @dataclass
@@ -37,6 +61,8 @@ class ReviewStore:
     #: The directories with a plan to which the command is pinned, and the plans that it has removed.
     kept_folders: list[str] = field(default_factory=list)
     replaced_plans: list[str] = field(default_factory=list)
+    #: The floating IPs that move between hosts, by the verdict of apply about all of them.
+    taken_over: list[str] = field(default_factory=list)
 
     @classmethod
     def read(cls) -> ReviewStore:
@@ -94,24 +120,36 @@ class ReviewStore:
         return [] if folder in self.kept_folders else self.names.get(folder, [])
 
 
-def add_record(use: ReviewedUse, host: str, record: UseRecord) -> None:
+def save_record(review: str, record: HostChanges) -> None:
+    """Store the record of a host. Only this command reads the file, which is in its private directory."""
+    path = _path(review, record.host)
+    path.parent.mkdir(mode=0o700, exist_ok=True)
+    write_private(str(path), pickle.dumps(record))
+
+
+def add_record(use: ReviewedUse, record: HostChanges) -> None:
     """Store a record for the next verdict about a use."""
-    shown = record.shown and record.shown._replace(keys=sorted(record.shown.keys))._asdict()
-    write_private(str(_path(use, host)), json.dumps({**record._asdict(), "shown": shown}, default=str).encode())
-    if host not in use.waiting:
-        use.waiting.append(host)
+    save_record(use.name, record)
+    if record.host not in use.waiting:
+        use.waiting.append(record.host)
 
 
-def read_records(use: ReviewedUse, hosts: Iterable[str]) -> RecordedUse:
-    """Return a use with the records that it has of some hosts."""
-    records = {}
-    for host in hosts:
-        if _path(use, host).exists():
-            fields = json.loads(_path(use, host).read_bytes())
-            if shown := fields["shown"]:
-                fields["shown"] = ShownLosses(**{**shown, "keys": frozenset(shown["keys"])})
-            records[host] = UseRecord(**fields)
-    return RecordedUse(use, records)
+def read_record(review: str, host: str) -> HostChanges | None:
+    """Return the record of a host; None if it has none."""
+    path = _path(review, host)
+    return pickle.loads(path.read_bytes()) if path.exists() else None
+
+
+def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
+    """Return the records that some hosts have."""
+    return {host: record for host in hosts if (record := read_record(review, host))}
+
+
+def begin_review(review: str) -> None:
+    """Forget what an earlier run of the same playbook has found. One command can have several."""
+    with ReviewStore.locked() as store:
+        store.taken_over = []
+        shutil.rmtree(_folder() / review, ignore_errors=True)
 
 
 def marker_of(use_name: str) -> Path:
@@ -131,8 +169,8 @@ def remove_files(folder: str, names: Iterable[str]) -> None:
         Path(folder, f"{name}.xml").unlink(missing_ok=True)
 
 
-def _path(use: ReviewedUse, host: str) -> Path:
-    return _folder() / f"{use.name}-{quote(host, safe='')}.json"
+def _path(review: str, host: str) -> Path:
+    return _folder() / review / f"{quote(host, safe='')}.record"
 
 
 def _folder() -> Path:

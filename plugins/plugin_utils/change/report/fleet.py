@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from ....module_utils.finding import UNKNOWN
 from ....module_utils.kube_proxy.review.outline import Change
@@ -16,7 +16,6 @@ from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import (
     Group,
     ModuleResult,
-    error_lines,
     exact_changes,
     group_key,
     read_host,
@@ -25,14 +24,14 @@ from ...common.report.groups import (
     traffic_key,
 )
 from ...common.report.own_values import join_own_values
-from ...common.report.results import OUTLOOK, PINS, error_of
+from ...common.report.results import OUTLOOK
 from ...common.report.traffic import PLAN
-from ..judge.evidence import HostEvidence
-from ..judge.losses import ShownLosses, loss_keys
+from ..judge.evidence import HostEvidence, JointResult
+from ..judge.losses import loss_keys
 from ..judge.remarks import Remarks
 from ..judge.verdict import Verdict, judge
 from ..pin.module_changes import change_keys, stored_review
-from ..pin.pins import Pins
+from ..records.host_changes import HostChanges, Pins
 from .causes import HostEdits
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry
@@ -93,32 +92,14 @@ class Fleet:
         return [host for group in self.groups if not group.are_nodes for host in group.hosts]
 
 
-class HostChanges(NamedTuple):
-    """What a report gets of one host."""
-
-    host: str
-    modules: Sequence[ModuleResult]
-    outlook: Mapping[str, Any]
-    #: Why its changes are unknown. If it has modules, it may have more changes than these.
-    error: str = ""
-    #: Its losses in a pinned plan.
-    shown: ShownLosses | None = None
-    pins: Pins = {}
-    #: See ``HostEvidence``.
-    turn: int = 0
-
-
-def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str],
-               shown: Mapping[str, ShownLosses | None] | None = None, remarks: Remarks | None = None,
+def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str], remarks: Remarks | None = None,
                has_all_hosts: bool = False) -> Fleet:
     """Return :func:`judge_fleet` for the files ``<results>/<host>/<module>.json``. Raises ``ReportError``."""
     def read(host: str) -> HostChanges:
-        modules = [] if errors.get(host) else read_host(results / host)
-        error = errors.get(host) or "; ".join(error_lines(modules))
-        if error or not modules:
-            return HostChanges(host, [], {}, error or "no module recorded a result")
-        outlook, pins = (read_result(results / host / f"{name}.json") or {} for name in (OUTLOOK, PINS))
-        return HostChanges(host, modules, outlook, "", (shown or {}).get(host), pins)
+        if errors.get(host):
+            return HostChanges(host, error=errors[host])
+        outlook = read_result(results / host / f"{OUTLOOK}.json") or {}
+        return HostChanges.of_modules(host, read_host(results / host), outlook)
 
     return judge_fleet(map(read, hosts), remarks, has_all_hosts)
 
@@ -133,19 +114,20 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     groups: dict[str, Group] = {}
     evidence: dict[str, HostEvidence] = {}
     alone: dict[str, Group] = {}
-    for host, modules, outlook, error, shown, pins, turn in hosts:
-        if error:
-            fleet.failed[host] = error
+    for record in hosts:
+        host, modules = record.host, record.modules
+        if record.error:
+            fleet.failed[host] = record.error
         if not modules:
             continue
-        if not error:
-            fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, pins
-        evidence[host] = HostEvidence.of(modules, outlook, shown)._replace(turn=turn)
+        if not record.error:
+            fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, record.pins
+        evidence[host] = record.evidence()
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
-        alone[host] = _of_one_host(host, modules, outlook)
-        _add_to_group(fleet, groups, host, modules, outlook)
+        alone[host] = _of_one_host(host, modules, record.joint)
+        _add_to_group(fleet, groups, host, modules, record.joint)
     fleet.groups = sort_groups(groups.values())
     _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks)
@@ -161,22 +143,23 @@ def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Re
                     if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
 
 
-def _of_one_host(host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> Group:
+def _of_one_host(host: str, modules: Sequence[ModuleResult], joint: JointResult) -> Group:
     """Return what the summary needs of a host. Hosts with the same changes can differ in addresses and causes."""
     # The summary needs to know only that there is a diff.
     shown = [replace(module, diff=[entry._replace(sections=[]) for entry in module.diff[:1]])
              for module in map(_under_review, modules)]
-    return Group([host], shown, _joint_traffic(outlook.get("traffic"), modules))
+    return Group([host], shown, _joint_traffic(joint.traffic, modules))
 
 
 def _add_to_group(fleet: Fleet, groups: dict[str, Group], host: str, modules: Sequence[ModuleResult],
-                  outlook: Mapping[str, Any]) -> None:
-    if outlook.get("failed"):
+                  joint: JointResult) -> None:
+    if joint.error:
         fleet.warnings.setdefault("the effects are those of each module alone, and floating IPs and pools are not "
-                                  f"checked: {error_of(outlook)}", []).append(host)
-    joint = _joint_traffic(outlook.get("traffic"), modules)
-    key = f"{group_key(modules, _reviewed_changes)} {traffic_key(joint)} {fleet.losses.get(host)} {'after' in outlook}"
-    group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), joint)
+                                  f"checked: {joint.error}", []).append(host)
+    traffic = _joint_traffic(joint.traffic, modules)
+    key = (f"{group_key(modules, _reviewed_changes)} {traffic_key(traffic)} {fleet.losses.get(host)} "
+           f"{joint.outlook is None}")
+    group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), traffic)
     group.hosts.append(host)
     if all(module.review for module in modules):
         fleet.reviews[host] = {module.name: stored_review(module.review, fleet.reviewed_changes) for module in modules}

@@ -20,7 +20,10 @@ from ...common.report.write import about_report, page_line, tool_versions, write
 from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
-from .fleet import Fleet, read_fleet
+from ..pin.window_settings import HAS_SETTINGS
+from ..records.host_changes import HostChanges
+from ..records.store import OF_PLAN, read_record
+from .fleet import Fleet, judge_fleet, read_fleet
 from .formats import (
     change_data,
     format_counts,
@@ -46,11 +49,22 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     """
     hosts, errors, snapshot = arguments["hosts"], arguments["errors"], arguments["snapshot"]
     has_all_hosts = not snapshot.get("beyond_limit")
-    fleet = read_fleet(results_folder(arguments["results_dir"] or ""), hosts, errors, has_all_hosts=has_all_hosts)
+    if HAS_SETTINGS in snapshot:
+        fleet = judge_fleet((_planned(host, errors.get(host, "")) for host in hosts), has_all_hosts=has_all_hosts)
+    else:
+        fleet = read_fleet(results_folder(arguments["results_dir"] or ""), hosts, errors, has_all_hosts=has_all_hosts)
     fleet.beyond_limit = snapshot.get("beyond_limit", 0)
     if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
     return report_fleet(fleet, arguments, dest)
+
+
+def _planned(host: str, error: str) -> HostChanges:
+    """Return the record of the playbook plan. ``error``: that of a task which has failed or timed out."""
+    record = read_record(OF_PLAN, host)
+    if record and (record.error or not error):
+        return record
+    return HostChanges(host, error=error or "no module recorded a result")
 
 
 def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,

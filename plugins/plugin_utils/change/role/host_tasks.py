@@ -10,6 +10,7 @@ reviewed all hosts with ``tasks_from: review``.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
@@ -17,8 +18,8 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import LOST_VALUE
-from ....module_utils.reconcile.result import CAUSES
-from ...common.report.results import error_of, recordable
+from ...common.report.groups import ModuleResult
+from ...common.report.results import error_of
 from ...common.runtime.private_names import play_id, task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.selection.host_pattern import count_beyond_limit
@@ -34,14 +35,15 @@ from ...common.variables.variable_values import (
 from ...common.written import written_modules
 from ..look.clearance import forget_handled_refusal, stop_if_refused, take_refusal
 from ..look.host_record import HostRecord, ReviewStage
+from ..look.node_plan import NodePlan, check_node, plain
 from ..pin.pins import pins_of
-from ..records.store import ReviewStore, add_record, marker_of, read_records
-from ..write.decision import NodePlan, check_node
+from ..records.host_changes import HostChanges
+from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_record, read_records
 from .plan import cluster_note, pin_problem, remove_last_review
 from .playbook_uses import later_hosts, role_uses
 from .steps import RoleSteps
 from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
-from .uses import RecordedUse, ReviewedUse, UseRecord, joined_record, review_uses
+from .uses import RecordedUse, joined_record, review_uses
 
 #: The strategies that finish a task on all hosts of a batch before they start the next.
 _IN_STEP = ("linear", "debug", "mitogen_linear")
@@ -147,7 +149,7 @@ class HostReview:
             with ReviewStore.locked() as store:
                 record.save()
                 if found or record.error:
-                    add_record(self._use(store, role), self._host, found or UseRecord(error=record.error))
+                    add_record(self._use(store, role), found or HostChanges(self._host, error=record.error))
         return role.with_ansible_fields({} if role.names() else shown_as_skipped())
 
     def _use(self, store: ReviewStore, role: RoleSteps) -> ReviewedUse:
@@ -187,28 +189,30 @@ class HostReview:
             return None
         return plan
 
-    def _use_record(self, role: RoleSteps, plan: NodePlan) -> UseRecord:
+    def _use_record(self, role: RoleSteps, plan: NodePlan) -> HostChanges:
         """Return the changes, with their effects together with those that earlier roles have found on the host."""
-        record = UseRecord(shown=role.window.shown_losses(self._host), sent=dict(role.sent))
-        earlier = self._earlier_record(role)
-        others = {name: {**result, CAUSES: {}} for name, result in earlier.results.items() if name not in plan.results}
+        earlier, sent = self._earlier_record(role), plain(role.sent)
+        others = {name: module for name, module in earlier.by_module.items() if name not in plan.results}
+        pins, cluster = {}, ""
         if role.report_folder:
             options = {name: role.options(name) for name in plan.results}
-            record = record._replace(pins=pins_of(role.window.settings, options, *plan, is_later_part=bool(others)),
-                                     cluster=cluster_note(role))
+            pins = plain(pins_of(role.window.settings, options, *plan, is_later_part=bool(others)))
+            cluster = cluster_note(role)
         if others:
             role.sent, self._record.outlook = {**earlier.sent, **role.sent}, None
-            results = {name: plan.results.get(name) or others[name] for name in MODULE_ORDER if name in role.sent}
+            results = {name: plan.results.get(name) or _for_outlook(others[name])
+                       for name in MODULE_ORDER if name in role.sent}
             plan = NodePlan(results, role.outlook(results, is_gate=True))
         plan = plan._replace(results=role.with_causes(*plan))
-        return record._replace(results=plan.recorded(role.gate), outlook=recordable(plan.outlook or {}))
+        record = plan.record(self._host, role.gate, role.window.shown_losses(self._host))
+        modules = [replace(others.get(module.name, module), causes=module.causes) for module in record.modules]
+        return record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster)
 
-    def _earlier_record(self, role: RoleSteps) -> UseRecord:
-        if not self._is_check or role.is_removal:
-            return UseRecord()
-        records = [record for use in ReviewStore.read().parts
-                   for record in read_records(use, [self._host]).records.values()]
-        return joined_record(records) if records and self._host not in written_modules() else UseRecord()
+    def _earlier_record(self, role: RoleSteps) -> HostChanges:
+        if not self._is_check or role.is_removal or self._host in written_modules():
+            return HostChanges(self._host)
+        records = (read_record(use.name, self._host) for use in ReviewStore.read().parts)
+        return joined_record(self._host, list(filter(None, records)))
 
     def summarise(self) -> dict[str, Any]:
         """Judge the changes, unless the task of another host has done that. Return ``refusal``, and the statistics."""
@@ -235,8 +239,8 @@ class HostReview:
         marker_of(use.name).unlink(missing_ok=True)
         writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules()}
         others = sorted(writing.intersection(passed).difference(own, RUN.failed_hosts() or ()))
-        known = {host: read_records(passed[host], [host]).records[host] for host in others}
-        [review] = review_uses([RecordedUse(use, {**known, **read_records(use, own).records})],
+        known = {host: read_records(passed[host].name, [host])[host] for host in others}
+        [review] = review_uses([RecordedUse(use, {**known, **read_records(use.name, own)})],
                                is_whole=len(role_uses()) < 2)
         is_shown_by_earlier_play = bool(others) and all(host in passed for host in own)
         if review.is_refused or not is_shown_by_earlier_play:
@@ -256,7 +260,7 @@ class HostReview:
         add_failed_hosts(use, set(use.hosts).difference(remaining, (record.host for record in records)))
         for record in records:
             if record.stage == ReviewStage.OPEN and record.host not in remaining:
-                add_record(use, record.host, UseRecord(error=record.error or _LEFT))
+                add_record(use, HostChanges(record.host, error=record.error or _LEFT))
         return [record for record in records if record.host in use.waiting]
 
     def _reason_for_parts(self) -> str:
@@ -276,3 +280,9 @@ class HostReview:
 
     def _hosts(self, variable: str) -> list[str]:
         return list(map(str, self._variables.get(variable)))
+
+
+def _for_outlook(module: ModuleResult) -> dict[str, Any]:
+    """Return the fields of an earlier role's result that decide what the node compares."""
+    return {"plan_sha256": module.plan_sha256, "traffic": module.traffic, "option_changes": module.option_changes,
+            "followed": module.is_followed, "findings": []}

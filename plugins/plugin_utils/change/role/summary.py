@@ -9,9 +9,10 @@ import atexit
 import os
 import shutil
 import sys
+import traceback
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import Any, NoReturn
 
 import ansible.constants as C
 from ansible import context
@@ -21,12 +22,13 @@ from ...common.report.output import show_report
 from ...common.runtime.running_playbook import RunState
 from ...common.written import take_stranded_addresses, written_modules, written_so_far
 from ..look.clearance import STOPPED, note_refusal
-from ..records.store import ReviewStore, add_record, marker_of, read_records, remove_files
+from ..records.host_changes import HostChanges
+from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_records, remove_files
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
 from .plan import save_review
-from .uses import ReviewedUse, UseRecord, UseReview, review_uses
+from .uses import RecordedUse, UseReview, review_uses
 
 #: Ansible's exit code if a task has failed.
 _FAILED = 2
@@ -42,7 +44,7 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> bool:
         store.is_summary_due, use.passed = True, hosts
         return not waits and _show_command(store)
     # In a real run, the hosts of earlier parts may have been written.
-    [review] = review_uses([read_records(use, hosts)])
+    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))])
     saved = _save(store, _of_command(store)[-1]) if use.report_folder else ([], "")
     show_review(store, review, *saved)
     use.passed = [] if review.is_refused else hosts
@@ -84,14 +86,14 @@ def add_failed_hosts(use: ReviewedUse, hosts: Iterable[str]) -> None:
     unreachable, failed = RUN.unreachable_hosts(), RUN.failed_hosts()
     for host in (host for host in hosts if host not in use.waiting):
         if failed is None:
-            add_record(use, host, UseRecord(error="it has not reached the role"))
+            add_record(use, HostChanges(host, error="it has not reached the role"))
         elif host in failed:
             cause = "it was unreachable" if host in unreachable else "it has failed"
-            add_record(use, host, UseRecord(error=f"{cause} before the role, see above"))
+            add_record(use, HostChanges(host, error=f"{cause} before the role, see above"))
 
 
 def _of_command(store: ReviewStore, unreached: Sequence[str] = ()) -> list[UseReview]:
-    return review_uses([read_records(use, use.hosts) for use in store.parts], unreached)
+    return review_uses([RecordedUse(use, read_records(use.name, use.hosts)) for use in store.parts], unreached)
 
 
 def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> bool:
@@ -147,15 +149,23 @@ def finish_command() -> None:
 
     The processes of tasks run no functions at their exit.
     """
-    is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
-    if stranded := take_stranded_addresses():
-        show_report(stranded, red=stranded)
+    try:
+        is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
+        if stranded := take_stranded_addresses():
+            show_report(stranded, red=stranded)
+    except BaseException:
+        # Python would print it, and keep the exit code. Ctrl-C must not pass a review either.
+        _exit_with_error(f"The review could not be finished:\n{traceback.format_exc()}")
     if is_refused:
-        # Python ignores SystemExit here.
-        try:
-            Display().error(STOPPED)
-            shutil.rmtree(C.DEFAULT_LOCAL_TMP, ignore_errors=True)
-            sys.stdout.flush()
-            sys.stderr.flush()
-        finally:
-            os._exit(_FAILED)
+        _exit_with_error(STOPPED)
+
+
+def _exit_with_error(message: str) -> NoReturn:
+    """Python ignores ``SystemExit`` in the functions that run at its exit."""
+    try:
+        Display().error(message)
+        shutil.rmtree(C.DEFAULT_LOCAL_TMP, ignore_errors=True)
+        sys.stdout.flush()
+        sys.stderr.flush()
+    finally:
+        os._exit(_FAILED)

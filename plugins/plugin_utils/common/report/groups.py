@@ -79,6 +79,8 @@ class ModuleResult:
     has_same_objects: bool = False
     #: Whether the module is to have no rules at all.
     removes_all: bool = False
+    #: Whether it has used the objects of the follower.
+    is_followed: bool = False
     #: How a Service or a floating IP would lock Ansible out, by subject.
     lockouts: Mapping[str, str] = field(default_factory=dict)
     #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
@@ -212,6 +214,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
         removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
+        is_followed=bool(result.get("followed")),
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 
 

@@ -35,8 +35,6 @@ from ..files import write_private
 UNREACHABLE = "unreachable"
 #: The command that returns what a plan needs of a node besides its modules' results, and the name of that result.
 OUTLOOK = "outlook"
-#: The name of the result that has what a plan pins for a host.
-PINS = "pins"
 #: The key of a recorded result that has the effects which the report refuses on that host.
 REFUSED_EFFECTS = "refused_effects"
 #: The key that has the subjects which it accepts there.

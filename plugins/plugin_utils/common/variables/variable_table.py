@@ -57,7 +57,7 @@ class PlaybookVariable(NamedTuple):
     per_host: bool = False
     #: Whether it protects a window. A misspelled name then stops the run, and so does a file that was not loaded.
     protects: bool = False
-    #: Whether it is among the settings of a window, see ``change/window_settings.py``.
+    #: Whether it is among the settings of a window, see ``change/pin/window_settings.py``.
     in_window: bool = False
     #: A variable of ``apply`` has a pin, or the reason why a value that differs from the plan's is harmless.
     pin: Pin | None = None

@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
-from support.drivers.planning import ForkedModules
+from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
@@ -95,7 +95,7 @@ def warnings(folder, family, dataplane, old, new):
         if old is not None:
             modules(host, folder, family, dataplane, **old).results(check=False)
         plan = modules(host, folder, family, dataplane, **new).plan()
-    plan.record(str(folder / "results"), "node1", Gate(["losses"]))
+    record_plan(plan, folder / "results", "node1", Gate(["losses"]))
     entries = read_fleet(folder / "results", ["node1"], {}).entries
     assert entries
     return {entry.title: list(entry.warnings) for entry in entries if entry.warnings}

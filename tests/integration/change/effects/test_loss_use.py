@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.format
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
-from support.drivers.planning import ForkedModules
+from support.drivers.planning import ForkedModules, record_plan
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.networks.window_network import CLIENT, FAR, NODES, WindowNetwork
@@ -72,7 +72,7 @@ class TwoNodes:
     def review(self, **edits):
         folder = self._folder / f"results{next(self._numbers)}"
         for host in NODES:
-            self.modules(host, **edits).plan().record(str(folder), host, Gate(["losses"]))
+            record_plan(self.modules(host, **edits).plan(), folder, host, Gate(["losses"]))
         fleet = read_fleet(folder, NODES, {})
         print(*(line for line, _is_red in terminal_lines(fleet.entries)), "", sep="\n")
         return fleet
@@ -153,7 +153,7 @@ def test_an_empty_table_shows_no_use_only_if_a_rule_needs_tracking(tmp_path, rul
             "cidrs": cidrs, "backend": "nft", "state_dir": str(tmp_path / "state"), "remember": True}})
             for cidrs in (["10.96.0.0/12"], ["10.96.0.0/12", "192.0.2.0/24"]))
         old.results(check=False)
-        new.plan().record(str(tmp_path / "results"), "node1", Gate(["losses"]))
+        record_plan(new.plan(), tmp_path / "results", "node1", Gate(["losses"]))
     assert uses(read_fleet(tmp_path / "results", ["node1"], {})) == [("blocked range 192.0.2.0/24", text)]
 
 

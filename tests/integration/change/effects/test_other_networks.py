@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
-from support.drivers.planning import ForkedModules
+from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
 from support.networks.wired_node import NODE2, OUTSIDE, POD_NETWORK, ROUTED, run_ip, wired_node
 from support.packets.connections import LONG
@@ -37,7 +37,7 @@ def modules(host, folder, dataplane="iptables", nas=NODE2.addresses[0], **masque
 
 
 def warnings(planned, folder):
-    planned.plan().record(str(folder / "results"), "node1", Gate(["losses"]))
+    record_plan(planned.plan(), folder / "results", "node1", Gate(["losses"]))
     entries = read_fleet(folder / "results", ["node1"], {}).entries
     assert entries
     return [warning for entry in entries for warning in entry.warnings]

@@ -11,14 +11,16 @@ from itertools import count
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations import tracing
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
+    OF_APPLY,
+    begin_review,
+    save_record,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import (
-    JUDGED_PATHS,
-    NodePlan,
-    judge_alone,
-)
-from support.drivers.planning import ForkedModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import judge_alone
+from support.drivers.planning import ForkedModules, record_plan
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -77,7 +79,7 @@ class Pair:
         self.fleet.write("cluster.json", objects or export())
         folder = self.fleet.folder / str(next(self._numbers))
         for name in hosts:
-            self.plan(name, entry, **changes.get(name, {})).record(str(folder), name, Gate())
+            record_plan(self.plan(name, entry, **changes.get(name, {})), folder, name, Gate())
         fleet = read_fleet(folder, hosts, {}, has_all_hosts=len(hosts) == 2)
         [state] = [expectation.state for expectation in fleet.expectations]
         assert bool(fleet.verdict.refused) == (state == "broken")
@@ -136,12 +138,12 @@ def test_after_the_time_limit_an_entry_is_unknown(pair, monkeypatch):
 
 
 def test_before_its_batch_a_node_is_judged_with_the_paths_of_the_others(pair, request):
-    request.addfinalizer(JUDGED_PATHS.clear)
+    request.addfinalizer(lambda: begin_review(OF_APPLY))
     pair.fleet.write("cluster.json", export())
     entry = {**WEB, "from": "pods", "frontend": "cluster_ip"}
-    JUDGED_PATHS.add("node1", pair.plan("node1", entry).paths)
+    save_record(OF_APPLY, pair.plan("node1", entry).record("node1", Gate()))
     plan = pair.plan("node2", entry, cidrs=["10.244.1.0/24"])
-    [harm] = judge_alone("node2", plan, plan.evidence(Gate())).refused
+    [harm] = judge_alone(plan.record("node2", Gate()), ["node1", "node2"]).refused
     assert harm.broken.reason == "the reply is dropped by the blocked range 10.244.1.0/24"
 
 

@@ -13,10 +13,10 @@ from xml.etree import ElementTree
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
-from support.drivers.planning import ForkedModules
+from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
 from support.networks.reviewed_site import Site
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -70,7 +70,7 @@ class Reviews:
         for host, changes in changes_by_host.items():
             modules = ForkedModules(self.nodes[host], options(host, **changes), expect)
             results = modules.results(check=True)
-            NodePlan(results, modules.outlook(results, is_gate=True)).record(str(folder), host, Gate())
+            record_plan(NodePlan(results, modules.outlook(results, is_gate=True)), folder, host, Gate())
         fleet = read_fleet(folder, changes_by_host, {}, has_all_hosts=True)
         self.text = " ".join(" ".join([*(line for line, _red in format_entries(fleet)), *format_counts(fleet)]).split())
         states = {entry.subject: entry.state for entry in fleet.expectations if entry.state != "met"}

@@ -12,13 +12,13 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import write_review
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
-from support.drivers.planning import ForkedModules
+from support.drivers.planning import ForkedModules, record_plan
 from support.generators.random_windows import NODE_PORT_NETWORKS, SERVICE_RANGES, Inventory
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -43,7 +43,7 @@ def proxy(*endpoints, **options):
 
 
 def fleet_of(plan, folder):
-    plan.record(str(folder), "node1", Gate(["losses"]))
+    record_plan(plan, folder, "node1", Gate(["losses"]))
     return read_fleet(folder, ["node1"], {})
 
 
@@ -409,7 +409,7 @@ def test_six_edits_on_three_dual_stack_nodes(tmp_path):
             for module, result in plan.results.items():
                 for option in result.get("option_changes", ()):
                     option["variable"] = role_variables(module)[option["name"]][0]
-            plan.record(str(tmp_path), name, Gate())
+            record_plan(plan, tmp_path, name, Gate())
     fleet = read_fleet(tmp_path, hosts, {})
     shown = [*(line for line, _is_red in terminal_lines(fleet.entries)), "", *format_counts(fleet)]
     print(*shown, *write_review(fleet, tmp_path, "review", {}), sep="\n")

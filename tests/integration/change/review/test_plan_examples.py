@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
 from support.drivers.planned_windows import QuickModules
+from support.drivers.planning import record_plan
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
@@ -71,7 +72,7 @@ def plans_of(window, numbers, retired=0, drift=None):
 
 def judged(plans, folder, accepted=()):
     for name, plan in plans.items():
-        plan.record(str(folder), name, Gate(["losses"], accepted))
+        record_plan(plan, folder, name, Gate(["losses"], accepted))
     fleet = read_fleet(folder, plans, {})
     lines = [*(line for line, _is_red in format_entries(fleet)), *format_counts(fleet)]
     print(*lines, sep="\n")

@@ -32,9 +32,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floatin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcome import plan_failure_message
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from fuzz.budget import sample_size
@@ -74,7 +75,7 @@ class Nodes:
     """Two nodes with the routes of Calico. Each has one pod."""
 
     def __init__(self, stack, folder):
-        self._hosts, self._folders = {}, (folder / str(number) for number in count())
+        self._hosts = {}
         self._planned = cache(self._plan)
         for own, other in ((1, 2), (2, 1)):
             host = self._hosts[f"node{own}"] = stack.enter_context(node())
@@ -91,10 +92,9 @@ class Nodes:
                 for host, pod in zip(HOSTS, edits.pods, strict=True)}
 
     def fleet(self, plans, accepted=(), errors=None, shown=None):
-        folder = next(self._folders)
-        for host, plan in plans.items():
-            plan.record(str(folder), host, Gate(["losses"], accepted))
-        return read_fleet(folder, plans, errors or {}, shown)
+        return judge_fleet(HostChanges(host, error=errors[host]) if host in (errors or {})
+                           else plan.record(host, Gate(["losses"], accepted), (shown or {}).get(host))
+                           for host, plan in plans.items())
 
     def _options(self, host, pod, emptied, moved):
         usual = {"families": ["ipv4"], "backend": "nft", "state_dir": "/nonexistent/plan"}
@@ -153,8 +153,8 @@ def test_the_gate_of_a_plan_fails_closed(nodes, seed, rounds):
         assert {harm.subject for harm in busy.refused} == {harm.subject for harm in verdict.refused}, (edits, moved)
         if not is_refused:
             # The check before each batch knows the moves.
-            assert not any(judge({host: plan.evidence(Gate(["losses"], accepted))}, taken_over=verdict.taken_over)
-                           .refused for host, plan in plans.items()), edits
+            assert not any(judge({host: plan.record(host, Gate(["losses"], accepted)).evidence()},
+                                 taken_over=verdict.taken_over).refused for host, plan in plans.items()), edits
             continue
         host = chance.choice(HOSTS)
         assert any(nodes.fleet({name: plan}, accepted).verdict.refused for name, plan in plans.items()), edits

@@ -33,11 +33,8 @@ def fleet(tmp_path, nft_node):
     return created
 
 
-def recorded(folder):
-    results = {path.stem: json.loads(path.read_text()) for path in folder.glob("node1/*.json")
-               if path.stem not in ("outlook", "pins")}
-    return {name: [result.get(key) for key in ("changed", "plan_sha256", "remembered")]
-            for name, result in results.items()}
+def changes_of(results):
+    return {name: (result["changed"], result["plan_sha256"]) for name, result in results.items()}
 
 
 @pytest.mark.parametrize(("variables", "count"), [
@@ -48,9 +45,11 @@ def test_the_role_and_the_plan_agree(fleet, variables, count):
     fleet.role("node", **CALICO, calico_nat_floating_ip=False, calico_nat_service_loop_block=False).ok()
     fleet.write("cluster.json", cluster(["10.244.1.6"]))
     fleet.role("node", "--check", nodenet_results_dir=str(fleet.folder / "role"), **variables).ok()
-    fleet.playbook("plan", nodenet_results_dir=str(fleet.folder / "plan"), **variables).ok()
-    assert recorded(fleet.folder / "role") == recorded(fleet.folder / "plan")
-    assert len(recorded(fleet.folder / "plan")) == count
+    fleet.playbook("plan", nodenet_dir="plan", **variables).ok()
+    of_role = {path.stem: json.loads(path.read_text()) for path in fleet.folder.glob("role/node1/*.json")}
+    [group] = fleet.read("plan/plan.json")["groups"]
+    assert changes_of(of_role) == changes_of(group["modules"])
+    assert len(of_role) == count
 
 
 def copy_of_collection(folder):

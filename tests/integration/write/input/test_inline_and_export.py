@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, task_options
 from support.drivers.calico import everything
-from support.drivers.planning import ForkedModules
+from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
@@ -133,7 +133,7 @@ def test_the_review_names_the_object_that_an_earlier_run_has_ignored(nft_node, t
     arguments = options(MASQ, tmp_path, [NODE, SNAT], {**POOLS, "node_remember": remember, "node_name": "node1"})
     run(nft_node, MASQ, {**arguments, "cluster": None})
     (tmp_path / "plan").mkdir()
-    ForkedModules(nft_node, {MASQ: arguments}).plan().record(str(tmp_path / "plan"), "node1", Gate([]))
+    record_plan(ForkedModules(nft_node, {MASQ: arguments}).plan(), tmp_path / "plan", "node1", Gate([]))
     [entry] = read_fleet(tmp_path / "plan", ["node1"], {}).entries
     assert entry.detail == "nat_outgoing_address not set → 192.0.2.11 (from FelixConfiguration default)"
     assert entry.effects

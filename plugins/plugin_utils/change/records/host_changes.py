@@ -1,0 +1,53 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The record of one host in a review."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ...common.report.groups import ModuleResult, error_lines
+from ..judge.evidence import HostEvidence, JointResult
+from ..judge.losses import ShownLosses
+
+#: The parts that a plan pins for one host, as ``plan.json`` has them.
+Pins = Mapping[str, dict[str, Any]]
+
+
+class HostChanges(NamedTuple):
+    """What a role, plan or apply has found on one host."""
+
+    host: str
+    #: In the order in which they run, each with the host's gate. In a role, this field and the next one include the
+    #: modules that only earlier uses have checked.
+    modules: Sequence[ModuleResult] = ()
+    joint: JointResult = JointResult()
+    #: Why its changes are unknown. If it has modules, it may have more changes than these.
+    error: str = ""
+    is_unreachable: bool = False
+    #: The losses in the plan to which the host is pinned.
+    shown: ShownLosses | None = None
+    #: For a review that is saved: what it pins, and the result of ``cluster_note``.
+    pins: Pins = {}
+    cluster: str = ""
+    #: The arguments of each module, with which a later role plans it again.
+    sent: Mapping[str, Mapping[str, Any]] = {}
+    #: See ``HostEvidence``.
+    turn: int = 0
+
+    @classmethod
+    def of_modules(cls, host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> HostChanges:
+        """Return the record for the answer of a node. If a module has failed, it has only the error."""
+        error = "; ".join(error_lines(modules)) if modules else "no module recorded a result"
+        return cls(host, error=error) if error else cls(host, modules, JointResult.of(outlook))
+
+    @property
+    def by_module(self) -> dict[str, ModuleResult]:
+        """The results by the name of their module."""
+        return {module.name: module for module in self.modules}
+
+    def evidence(self) -> HostEvidence:
+        """Return what a verdict needs of the record."""
+        return HostEvidence.of(self.modules, self.joint, self.shown)._replace(turn=self.turn)
