@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import ast
+from collections import Counter
 from functools import cache
 from graphlib import TopologicalSorter
 from importlib.util import resolve_name
@@ -81,15 +82,37 @@ def _reachable(folder: Path) -> dict[Path, set[Path]]:
     return graph
 
 
-def test_the_controller_has_three_layers() -> None:
-    assert {path.relative_to(_CONTROLLER).parts[0] for path in _CONTROLLER.rglob("*.py")} == {
-        "__init__.py", "common", "change", "diagnose"}
+@pytest.mark.parametrize(("package", "layers"), [
+    ("", [("molecule", "preview", "diagnose"), ("change",), ("common",)]),
+    ("change", [("role",), ("write",), ("look", "report"), ("pin",), ("records",), ("judge",)]),
+    ("preview", [("",), ("proposal",), ("remarks",), ("controllers",), ("apply",), ("manifests",)]),
+    ("diagnose/explain", [("",), ("path",), ("question",)])])
+def test_imports_of_the_controller_point_down(package, layers):
+    """An empty name stands for the files beside the folders."""
+    top, level = _CONTROLLER / package, {name: number for number, layer in enumerate(layers) for name in layer}
+    folders = {path: "".join(path.parent.relative_to(top).parts[:1]) for path in top.rglob("[a-z]*.py")}
+    assert set(folders.values()) == level.keys()
+    for path, own in folders.items():
+        for other in _imported_files(path) & folders.keys():
+            assert folders[other] == own or level[folders[other]] > level[own], f"{path} imports {other}"
+
+
+def test_each_package_of_the_controller_says_what_it_does():
+    for path in _CONTROLLER.rglob("__init__.py"):
+        assert ast.get_docstring(ast.parse(path.read_text())), path
+
+
+@pytest.mark.parametrize("top", ["plugins/plugin_utils", "tests/integration", "tests/support"])
+def test_no_folder_is_too_large_to_survey(top):
+    sizes = Counter(path.parent for path in (_PLUGINS.parent / top).rglob("[a-z]*.py"))
+    assert max(sizes.values()) <= 30, sizes.most_common(1)
 
 
 @pytest.mark.parametrize(("layer", "forbidden"), [
     ("common", {"change", "diagnose", "diagnosis", "audit", "probes"}),
-    ("change", {"diagnose", "diagnosis", "audit", "probes"}), ("diagnose", {"change"})])
-def test_a_layer_of_the_controller_reaches_no_other_but_common(layer: str, forbidden: set[str]) -> None:
+    *((name, {"diagnose", "diagnosis", "audit", "probes"}) for name in ("change", "preview", "molecule")),
+    ("diagnose", {"change"})])
+def test_changes_and_diagnoses_do_not_reach_each_other(layer: str, forbidden: set[str]) -> None:
     for path, imported in _reachable(_CONTROLLER / layer).items():
         for other in imported:
             assert other.relative_to(_PLUGINS).parts[1] not in forbidden, f"{path} imports {other}"

@@ -35,3 +35,11 @@ def test_each_private_name_is_listed():
     used = {name for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
             if "module_utils" not in path.parts for name in private_names(path)}
     assert used - PUBLIC - set(re.findall(r"`(_\w+)`", section)) == set()
+
+
+def test_only_one_package_and_the_plugins_use_private_names():
+    top = TOP / "plugins/plugin_utils"
+    users = {str(path.relative_to(top)) for path in top.rglob("*.py")
+             if path.parent != top / "common/runtime" and set(private_names(path)) - PUBLIC}
+    # It is a connection plugin.
+    assert users == {"diagnose/pod_access/connection.py"}

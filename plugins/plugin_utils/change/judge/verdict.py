@@ -3,6 +3,18 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Decides once for all hosts whether a change has a loss, has none, or may have one, and what is refused.
 
+The verdict is a list of *harms*: lost connections, lockouts, broken expectations, floating IPs that move to where they
+do not work, remarks of a preview, and gaps in what was compared. A floating IP that another host takes over is none.
+On each of its hosts, a harm gets the first ruling that applies:
+
+1. *Accepted*, if an accepted name covers it, and a pinned plan, if there is one, has shown it. A gap has no name.
+2. *Refused*, if the host refuses its kind. Lockouts and broken expectations need no such variable. Neither does the
+   loss of a floating IP that the plan of a strict window did not show.
+3. *Reported* otherwise.
+
+One refused harm stops all hosts. For example, a run removes shop/web and shop/cart, with ``node_refuse: [losses]`` and
+``nodenet_accept: [shop/cart]``. The loss of shop/cart is accepted, and that of shop/web is refused, so no host writes.
+
 Plans, previews, ``apply``, the roles and JUnit only read the result. It uses no text of a report.
 """
 

@@ -1,7 +1,23 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides for all hosts together which expectations a run meets, which it breaks, and which have failed before it."""
+"""Decides for all hosts together which expectations a run meets, which it breaks, and which have failed before it.
+
+Each connection of an entry gets a ``Grade`` for its whole path, once with the old rules and once with the new ones.
+A connection that is not met afterwards is *broken*, which stops the run, in these cases:
+
+1. Its grade is worse than before. A connection that is new to the entry inherits the old grade of the others.
+2. It has failed in part before, and now also fails on a host where it has worked.
+3. It is forbidden, and gets through for more clients or at more addresses.
+4. It certainly fails, and its nodes get their first rules.
+
+Ways that a node has excused, such as those to a pod that is gone, break nothing. If the run has not read all nodes, a
+destination that no sender can reach any more is a break, too. A break belongs to the receiver if its change alone is
+enough, and otherwise to the sender.
+
+For example, pods must reach shop/web, whose pod is on node2. A new blocked range on node2 drops the replies. The
+connection from node1 goes from ``MET`` to ``FAILED``, also with node1's old rules, so node2 breaks the entry.
+"""
 
 from __future__ import annotations
 
