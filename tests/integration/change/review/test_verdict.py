@@ -74,7 +74,7 @@ def services(emptied, moved, total):
 class Nodes:
     """Two nodes with the routes of Calico. Each has one pod."""
 
-    def __init__(self, stack, folder):
+    def __init__(self, stack):
         self._hosts = {}
         self._planned = cache(self._plan)
         for own, other in ((1, 2), (2, 1)):
@@ -117,9 +117,9 @@ class Nodes:
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory):
+def nodes():
     with ExitStack() as stack:
-        yield Nodes(stack, tmp_path_factory.mktemp("verdict"))
+        yield Nodes(stack)
 
 
 def impaired(plan, chance):
