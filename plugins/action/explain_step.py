@@ -21,8 +21,9 @@ from ..module_utils.diagnosis.check import tracebacks_to
 from ..module_utils.kube_proxy.arguments import ProxyParams
 from ..module_utils.messages import one_line, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
-from ..module_utils.probes.model import TCP, UDP, ProbeRequest, ProbeResponse
+from ..module_utils.probes.model import ProbeRequest, ProbeResponse
 from ..module_utils.reconcile.drift import RUN_FAILED
+from ..module_utils.sender.attempts import TCP, UDP
 from ..modules import cluster_snapshot, explain_step
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.bundles.contents import has_members

@@ -21,7 +21,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeRequest, WatchOrder
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeRequest, WatchOrder
+from ansible_collections.metal.nodenet.plugins.module_utils.sender.attempts import Connection
 from support.drivers.probes import run_request
 from support.harness.playbooks import write_inventory
 from support.networks.tunnel_cluster import HOST_GW, tunnel_cluster

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import DNS, Connection, Expectation
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.prediction import Predictor
+from ansible_collections.metal.nodenet.plugins.module_utils.sender.attempts import DNS, Connection
 from support.samples.calico_clusters import assemble, truth_of
 
 

@@ -16,10 +16,10 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import Address, parse_address
 from ..option_table import OptionTable, option
 from ..probes import model
-from ..probes.model import AttemptOutcome
-from ..probes.packets import attempt
-from ..probes.pods import find_sources
 from ..probes.trials import run_request
+from ..sender.attempts import AttemptOutcome
+from ..sender.packets import attempt
+from ..sender.pods import find_sources
 
 CONNECTED, FAILED, SILENT = "connected", "failed", "silent"
 _OUTCOMES = {AttemptOutcome.ANSWERED: CONNECTED, AttemptOutcome.SERVER_FAILURE: CONNECTED,

@@ -18,9 +18,9 @@ from threading import Event
 from typing import BinaryIO
 
 from ..netfilter.kernel.netlink import NETLINK_NETFILTER, NETLINK_ROUTE, Netlink, attributes, printable_name
+from ..sender.pods import Source
 from .counter_names import LINK_COLUMNS, MEANINGS, OF_CONNTRACK, QUEUE_DROPS, QUEUE_LENGTH, QUEUE_SENT, TC_DROPS
 from .model import DropCounter, Interval
-from .pods import Source
 
 #: The least seconds between two readings, and how many times as long as its CPU time the pause after a reading is.
 _PAUSE, _REST = 0.02, 9

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from ..netfilter.kernel.routes import PAIRS, Link
 from ..node_state.parts.network import Network
+from ..sender.attempts import family_in
 from ..trace.model.links import Links
 from ..trace.model.routing import Routing
 from ..trace.model.values import network_ranges
-from .model import INTO_VPN, TO_NETWORK, TO_POD, Sighting, family_in
+from .model import INTO_VPN, TO_NETWORK, TO_POD, Sighting
 
 #: Kinds of links whose packets are seen again on a link below, and kinds that are the last one on a node.
 _INNER = ("bridge", "bond", "team", "vlan", "macvlan", "ipvlan", "vxlan", "geneve", "ipip", "sit", "openvswitch", "vrf",

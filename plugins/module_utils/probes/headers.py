@@ -12,6 +12,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from ..sender.tags import MAGIC, PREFIX_MASK
 from .model import ICMP_ERROR, REPLY, REQUEST, RESET, Sighting, WatchOrder
 from .socket_filter import (
     ACK,
@@ -25,7 +26,6 @@ from .socket_filter import (
     SOLICITATION,
     TUNNEL_HEADERS,
 )
-from .tags import MAGIC, PREFIX_MASK
 
 #: By protocol, type and code.
 _ERRORS = {(1, 3, 0): "network unreachable", (1, 3, 1): "host unreachable", (1, 3, 2): "protocol unreachable",

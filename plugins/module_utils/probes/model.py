@@ -8,11 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..netfilter.model import IPV4, IPV6
+from ..sender.attempts import Attempt, AttemptOutcome, Connection
 from ..text_enum import TextEnum
-
-#: ``DNS`` is UDP with a query. ``ECHO`` is ICMP, and has no port.
-TCP, UDP, DNS, ECHO = "tcp", "udp", "dns", "echo"
 
 #: How often a name is looked up, or a connection is opened, before it counts as working. A fault that hits a quarter
 #: of them is missed with a chance below 0.5 %.
@@ -24,22 +21,6 @@ SERIES_SECONDS = 4.0
 REQUEST, REPLY, RESET, ICMP_ERROR = "request", "reply", "reset", "ICMP"
 #: Where a link leads. ``INTO_VPN``: the packet goes on in a form that no watcher recognises.
 TO_POD, TO_NETWORK, INTO_VPN = "pod", "network", "vpn"
-
-
-class AttemptOutcome(TextEnum):
-    """What became of a connection that was tried."""
-
-    ANSWERED = "answered"
-    #: The destination has sent a TCP reset.
-    REFUSED = "refused"
-    SERVER_FAILURE = "server failure"
-    NO_REPLY = "no reply"
-    #: By an ICMP error, or by the source's own kernel.
-    REJECTED = "rejected"
-    #: A sidecar has accepted the connection.
-    INTERCEPTED = "intercepted"
-    #: A UDP server may ignore the datagram.
-    IGNORED = "ignored"
 
 
 class Expectation(TextEnum):
@@ -67,47 +48,6 @@ class SizeOutcome(TextEnum):
 #: The outcomes that prove the path, and the failures. The others prove nothing.
 ARRIVED = (AttemptOutcome.ANSWERED, AttemptOutcome.REFUSED, AttemptOutcome.SERVER_FAILURE)
 LOST = (AttemptOutcome.NO_REPLY, AttemptOutcome.REJECTED)
-
-
-def family_in(text: str) -> str:
-    """Return the family of a valid address or network."""
-    return IPV6 if ":" in text else IPV4
-
-
-class Connection(NamedTuple):
-    """The two ends of a connection."""
-
-    #: Empty for any pod of the node.
-    source: str
-    address: str
-    port: int
-    protocol: str = TCP
-    #: For a tagged echo request: its bytes, with the IP header.
-    size: int = 0
-
-    @property
-    def target(self) -> str:
-        """The address with the port."""
-        host = f"[{self.address}]" if ":" in self.address else self.address
-        return f"{host}:{self.port}" if self.port else self.address
-
-    @property
-    def echo(self) -> Connection:
-        """The echo requests between the same addresses."""
-        return self._replace(port=0, protocol=ECHO)
-
-
-class Attempt(NamedTuple):
-    """One connection that was tried."""
-
-    connection: Connection
-    outcome: AttemptOutcome
-    #: For people.
-    detail: str
-    #: The size in bytes of the largest packet that this TCP connection would send; otherwise 0.
-    tcp_bytes: int = 0
-    #: When a tagged connection was opened, in seconds on the clock of its node.
-    time: float = 0
 
 
 class Sizes(NamedTuple):

@@ -16,12 +16,13 @@ from ..diagnosis.policies.denial import NETWORK_POLICY
 from ..kube_proxy.all_rules import read_all_rules
 from ..netfilter.errors import NetfilterError
 from ..node_state.state import NodeState
+from ..sender.attempts import ECHO, TCP, UDP, Connection, family_in
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import NEW, Branch, Packets
 from ..trace.model.ranges import ANY, interface_names, only, single
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
-from .model import ECHO, TCP, UDP, Connection, Expectation, Prediction, family_in
+from .model import Expectation, Prediction
 
 
 class Predictor:

@@ -18,9 +18,10 @@ from ipaddress import ip_address
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.pod_namespaces import program_of
 from ..node_state.resolver_files import ResolverSettings, has_own_resolver, listed_addresses, read_resolver
-from .model import TRIES, Connection, NameQuery, Resolution
-from .packets import dns_question, open_socket
-from .pods import find_sources, not_found
+from ..sender.attempts import Connection
+from ..sender.packets import dns_question, open_socket
+from ..sender.pods import find_sources, not_found
+from .model import TRIES, NameQuery, Resolution
 from .series import has_stopped_working, spread
 
 _A, _AAAA, _TRUNCATED, _HEADER = 1, 28, 0x02, 12

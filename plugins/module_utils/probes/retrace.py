@@ -22,14 +22,15 @@ from ..node_state.from_capture import CapturedState
 from ..node_state.inside_pods import capture_pod
 from ..node_state.parts.neighbours import FDB, NEIGHBOURS
 from ..node_state.parts.network import NETWORK, Network
+from ..sender.attempts import TCP, UDP, Connection, family_in
+from ..sender.pods import find_pods
 from ..trace.evaluate.connection import Exchange, connect, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import INVALID, Branch, Packets
 from ..trace.model.ranges import single
 from ..trace.model.routing import Routing, describe_route
 from ..trace.model.values import network_ranges
-from .model import REQUEST, TCP, UDP, Connection, Expectation, LossCause, LostPacket, Prediction, family_in
-from .pods import find_pods
+from .model import REQUEST, Expectation, LossCause, LostPacket, Prediction
 from .prediction import Predictor, first_packets
 
 

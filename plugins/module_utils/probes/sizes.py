@@ -14,8 +14,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from .model import Attempt, AttemptOutcome, Connection, SizeOutcome, Sizes
-from .packets import open_socket
+from ..sender.attempts import Attempt, AttemptOutcome, Connection
+from ..sender.packets import open_socket
+from .model import SizeOutcome, Sizes
 
 
 class _Icmp(NamedTuple):

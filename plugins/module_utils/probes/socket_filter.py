@@ -16,8 +16,8 @@ from collections.abc import Collection, Iterable
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from ..sender.tags import MAGIC, PREFIX_MASK
 from .model import WatchOrder
-from .tags import MAGIC, PREFIX_MASK
 
 ETHER_IPV4, ETHER_ARP, ETHER_IPV6 = 0x0800, 0x0806, 0x86DD
 #: Without offload, the link below a VLAN sends these types. The filter still sees the packet from its IP header on.

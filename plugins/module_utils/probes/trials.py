@@ -14,16 +14,13 @@ from itertools import islice
 from typing import Optional
 
 from ..node_state.from_kernel import KernelState
+from ..sender.attempts import DNS, ECHO, TCP, Attempt, AttemptOutcome, Connection, family_in
+from ..sender.packets import attempt
+from ..sender.pods import Source, find_pods, find_sources, not_found
 from .model import (
     ARRIVED,
-    DNS,
-    ECHO,
     LOST,
-    TCP,
     TRIES,
-    Attempt,
-    AttemptOutcome,
-    Connection,
     Expectation,
     Prediction,
     ProbeRequest,
@@ -32,10 +29,7 @@ from .model import (
     Sizes,
     Trial,
     TrialResult,
-    family_in,
 )
-from .packets import attempt
-from .pods import Source, find_pods, find_sources, not_found
 from .prediction import Predictor
 from .resolver import resolve
 from .retrace import retrace

@@ -26,11 +26,11 @@ from ..netfilter.kernel.process import run_detached
 from ..netfilter.kernel.rtnetlink import read_neighbours
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK
+from ..sender.pods import Source, find_pods
 from .counters import counting
 from .exits import Exits
 from .headers import HeaderReader
 from .model import REQUEST, Sighting, Solicitation, WatchOrder, WatchReport
-from .pods import Source, find_pods
 from .socket_filter import MOST_BYTES, MOST_NEIGHBOURS, MOST_REPLIES, Selection, attach_filter
 
 _ALL_PROTOCOLS, _TIMESTAMP, _FORCE_BUFFER, _SOL_PACKET, _STATISTICS = 3, 35, 33, 263, 6

@@ -25,7 +25,7 @@ _LAYERS = (
     ("agent", "system"),
     ("audit", "probes"),
     ("diagnosis", "expectations"),
-    ("kube_proxy", "felix"),
+    ("kube_proxy", "felix", "sender"),
     ("cluster",),
     ("reconcile",),
     ("runtime_files",),

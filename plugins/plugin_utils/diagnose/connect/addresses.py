@@ -6,42 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from typing import Any
 
 from ....module_utils.cluster.workloads import Pod
 from ....module_utils.diagnosis.networks.all_cnis import pools_in
 from ....module_utils.kube_proxy.objects.cluster import Node
-from ....module_utils.netfilter.model import FAMILIES
-from ....module_utils.probes.model import family_in
-from ....module_utils.trace.model.ranges import Ranges, contains, union
-from ....module_utils.trace.model.values import address_number, network_ranges
-
-#: Unspecified, loopback, link-local and multicast addresses, and the metadata services of clouds.
-_NEVER = ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "100.100.100.200", "168.63.129.16",
-          "192.0.0.192", "::/64", "fe80::/10", "ff00::/8", "fd00:ec2::/64", "fd20:ce::254", "fd00:c1::a9fe:a9fe")
-
-
-class _Addresses:
-    """The addresses of some networks of both families. Invalid networks have none."""
-
-    def __init__(self, networks: Iterable[str]) -> None:
-        parts: dict[str, list[Ranges]] = {family: [] for family in FAMILIES}
-        for network in networks:
-            with suppress(ValueError):
-                parts[family_in(network)].append(network_ranges(network))
-        self._ranges = {family: union(ranges) for family, ranges in parts.items()}
-
-    def __contains__(self, address: str) -> bool:
-        return contains(self._ranges[family_in(address)], address_number(address))
-
-
-_FORBIDDEN = _Addresses(_NEVER)
-
-
-def is_forbidden(address: str) -> bool:
-    """Return whether nothing is ever sent to an address, whatever the cluster or the user says."""
-    return address in _FORBIDDEN
+from ....module_utils.sender.limits import NetworkAddresses, is_forbidden
 
 
 def enabled_pools(items: Sequence[Any]) -> list[str]:
@@ -58,8 +28,8 @@ class OwnAddresses:
         for pod in pods:
             if not pod.is_host_network:
                 self._pod_addresses.setdefault(pod.node, []).extend(pod.addresses)
-        self._of_nodes = _Addresses(address for node in nodes.values() for address in node.addresses)
-        self._of_pods = _Addresses([*pools, *(cidr for node in nodes.values() for cidr in node.pod_cidrs),
+        self._of_nodes = NetworkAddresses(address for node in nodes.values() for address in node.addresses)
+        self._of_pods = NetworkAddresses([*pools, *(cidr for node in nodes.values() for cidr in node.pod_cidrs),
                                     *(address for addresses in self._pod_addresses.values() for address in addresses)])
 
     def is_pod(self, address: str) -> bool:
@@ -73,5 +43,5 @@ class OwnAddresses:
     def pod_networks(self, node: str) -> list[str]:
         """Return the networks and addresses that pods on a node can have."""
         networks = [*self._pools, *self._nodes[node].pod_cidrs]
-        covered = _Addresses(networks)
+        covered = NetworkAddresses(networks)
         return [*networks, *(address for address in self._pod_addresses.get(node, ()) if address not in covered)]

@@ -9,18 +9,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ....module_utils.probes.model import (
-    ARRIVED,
-    LOST,
-    Attempt,
-    Connection,
-    Expectation,
-    Prediction,
-    SizeOutcome,
-    Trial,
-    TrialResult,
-)
+from ....module_utils.probes.model import ARRIVED, LOST, Expectation, Prediction, SizeOutcome, Trial, TrialResult
 from ....module_utils.probes.trials import MOST_ATTEMPTS
+from ....module_utils.sender.attempts import Attempt, Connection
 from .judge import judge_connection
 from .measurement import Measurement, Result
 from .targets import Route

@@ -11,7 +11,8 @@ from ....module_utils.diagnosis import drops
 from ....module_utils.diagnosis.checks.pod_routes import POD_ROUTE, ROUTING_RULE
 from ....module_utils.diagnosis.pod_network.next_hops import SILENT_POD_FIX
 from ....module_utils.probes.counter_names import OF_MTU
-from ....module_utils.probes.model import Attempt, AttemptOutcome, Expectation, Prediction, SizeOutcome, Sizes
+from ....module_utils.probes.model import Expectation, Prediction, SizeOutcome, Sizes
+from ....module_utils.sender.attempts import Attempt, AttemptOutcome
 from .measurement import Measurement, Result
 from .observed import Loss, Place
 

@@ -18,15 +18,12 @@ from ....module_utils.probes.model import (
     RESET,
     TO_NETWORK,
     TO_POD,
-    UDP,
-    Attempt,
-    AttemptOutcome,
-    Connection,
     LossCause,
     Prediction,
     Sighting,
     WatchReport,
 )
+from ....module_utils.sender.attempts import UDP, Attempt, AttemptOutcome, Connection
 from ....module_utils.text_enum import TextEnum
 
 _REQUEST_LOST = "the request is lost"

@@ -14,8 +14,6 @@ from itertools import zip_longest
 
 from ....module_utils.probes.model import (
     REQUEST,
-    Attempt,
-    Connection,
     LossCause,
     LostPacket,
     Prediction,
@@ -25,7 +23,8 @@ from ....module_utils.probes.model import (
     WatchOrder,
     WatchReport,
 )
-from ....module_utils.probes.tags import MOST_TAGS
+from ....module_utils.sender.attempts import Attempt, Connection
+from ....module_utils.sender.tags import MOST_TAGS
 from .counted import closed_queue, counted_cause
 from .lost_packets import lost_packet
 from .observed import Loss, Observation, ObservedPath, Place

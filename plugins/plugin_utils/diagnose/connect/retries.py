@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ....module_utils.probes.model import ARRIVED, TCP, Connection, Expectation, Prediction, Trial, TrialResult
+from ....module_utils.probes.model import ARRIVED, Expectation, Prediction, Trial, TrialResult
+from ....module_utils.sender.attempts import TCP, Connection
 from .evidence import Checked
 from .observed import ObservedPath
 from .targets import Route

@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ....module_utils.kube_proxy.objects.cluster import Node
-from ....module_utils.probes.model import DNS, LOST, Connection, Expectation
+from ....module_utils.probes.model import LOST, Expectation
+from ....module_utils.sender.attempts import DNS, Connection
 from .judge import cause_text, fix_of, judge_loss, loss_with_cause, refutes_mtu
 from .measurement import PlacedLoss, Result
 from .observed import Loss, ObservedPath, Place, step_lines

@@ -23,8 +23,9 @@ from ....module_utils.cluster.workloads import Pod
 from ....module_utils.diagnosis.summary import Fact, Summary
 from ....module_utils.kube_proxy.objects.cluster import read_cluster
 from ....module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ....module_utils.probes.model import ARRIVED, LOST, Connection, ProbeRequest, ProbeResponse, Trial
+from ....module_utils.probes.model import ARRIVED, LOST, ProbeRequest, ProbeResponse, Trial
 from ....module_utils.probes.trials import NO_POD
+from ....module_utils.sender.attempts import Connection
 from ..across.unverified_paths import UnverifiedPathsByNode
 from .addresses import OwnAddresses, enabled_pools
 from .evidence import Checked, Evidence

@@ -15,17 +15,16 @@ from ....module_utils.diagnosis.intent import usable_endpoints
 from ....module_utils.kube_proxy.objects.cluster import Cluster
 from ....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ....module_utils.netfilter.model import FAMILIES
-from ....module_utils.probes.model import DNS, TCP, UDP, Connection
 from ....module_utils.probes.trials import MOST_ATTEMPTS
+from ....module_utils.sender.attempts import DNS, TCP, UDP, Connection
+from ....module_utils.sender.limits import SENSITIVE_PORTS, is_forbidden
 from ..across.unverified_paths import UnverifiedPathsByNode
-from .addresses import OwnAddresses, is_forbidden
+from .addresses import OwnAddresses
 
 #: For each node and family: other nodes, endpoints on each of them, and pods of the DNS whose nodes are asked.
 _MOST_PEERS, _MOST_ENDPOINTS, _MOST_DNS_PODS = 3, 6, 6
 #: The unverified paths that are tried in a family: from one node, and from all nodes together.
 _MOST_UNVERIFIED, _MOST_UNVERIFIED_IN_RUN = 64, 10_000
-#: OpenSSH and MySQL lock a client out after some connections that do not log in.
-SENSITIVE_PORTS = frozenset({22, 3306})
 
 
 class Route(NamedTuple):

@@ -8,9 +8,10 @@ from __future__ import annotations
 import shlex
 
 from ....module_utils.commands.connection_probe import protocol_for
-from ....module_utils.probes.model import SERIES_SECONDS, TCP, Connection
-from ....module_utils.probes.packets import datagram
-from ....module_utils.probes.tags import tcp_options
+from ....module_utils.probes.model import SERIES_SECONDS
+from ....module_utils.sender.attempts import TCP, Connection
+from ....module_utils.sender.packets import datagram
+from ....module_utils.sender.tags import tcp_options
 from ..connect.pursuit import Pursuit
 from .probes import client_connections
 from .question.question import Question

@@ -11,8 +11,9 @@ from ....module_utils.diagnosis import coverage
 from ....module_utils.diagnosis.cause import Status
 from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.messages import first_names
-from ....module_utils.probes.model import LOST, TCP, AttemptOutcome
+from ....module_utils.probes.model import LOST
 from ....module_utils.probes.series import RATE_LIMIT_HINT, has_stopped_working
+from ....module_utils.sender.attempts import TCP, AttemptOutcome
 from ..connect.findings import MEASURED_MTU
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, refutes_mtu
 from ..connect.measurement import Result

@@ -15,15 +15,9 @@ from ....module_utils.diagnosis.intent import usable_endpoints
 from ....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ....module_utils.probes.model import (
     ARRIVED,
-    ECHO,
     LOST,
     SERIES_SECONDS,
-    TCP,
     TRIES,
-    UDP,
-    Attempt,
-    AttemptOutcome,
-    Connection,
     Prediction,
     ProbeRequest,
     ProbeResponse,
@@ -31,9 +25,10 @@ from ....module_utils.probes.model import (
     Sizes,
     Trial,
 )
-from ..connect.addresses import OwnAddresses, enabled_pools, is_forbidden
+from ....module_utils.sender.attempts import ECHO, TCP, UDP, Attempt, AttemptOutcome, Connection
+from ....module_utils.sender.limits import SENSITIVE_PORTS, is_forbidden
+from ..connect.addresses import OwnAddresses, enabled_pools
 from ..connect.pursuit import COPIES, Pursuit
-from ..connect.targets import SENSITIVE_PORTS
 from .path.paths import Path
 from .question.names import is_loopback
 from .question.question import Question

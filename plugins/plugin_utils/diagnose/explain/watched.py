@@ -10,8 +10,9 @@ from collections.abc import Iterator, Sequence
 from ....module_utils.diagnosis.judge import DIVERTED, OLD_RULES, UNMASQUERADED
 from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.probes.counter_names import BEYOND_MODEL
-from ....module_utils.probes.model import AttemptOutcome, LossCause
+from ....module_utils.probes.model import LossCause
 from ....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
+from ....module_utils.sender.attempts import AttemptOutcome
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, loss_with_cause
 from ..connect.measurement import Result
 from ..connect.observed import Loss, ObservedPath, Place, step_lines

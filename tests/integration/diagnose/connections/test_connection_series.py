@@ -9,12 +9,8 @@ import re
 import sys
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
-    Connection,
-    NameQuery,
-    ProbeRequest,
-    Trial,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import NameQuery, ProbeRequest, Trial
+from ansible_collections.metal.nodenet.plugins.module_utils.sender.attempts import Connection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.client import client_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.probes import Probes

@@ -11,7 +11,8 @@ import signal
 import sys
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeResponse
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeResponse
+from ansible_collections.metal.nodenet.plugins.module_utils.sender.attempts import Connection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.judge import fix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit

@@ -13,7 +13,8 @@ from collections import Counter
 from functools import partial
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeRequest, WatchOrder
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeRequest, WatchOrder
+from ansible_collections.metal.nodenet.plugins.module_utils.sender.attempts import Connection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.client import client_lines

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import pod_namespaces
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
-from ansible_collections.metal.nodenet.plugins.module_utils.probes import pods
+from ansible_collections.metal.nodenet.plugins.module_utils.sender import pods
 from support.drivers.explain import explain, read_state
 from support.harness.node import node
 from support.networks.pod_programs import add_pod, ask, run_program

@@ -13,7 +13,7 @@ import struct
 import time
 from contextlib import suppress
 
-from .model import DNS, TCP, UDP, Attempt, AttemptOutcome, Connection
+from .attempts import DNS, TCP, UDP, Attempt, AttemptOutcome, Connection
 from .tags import set_tag, trailer
 
 #: Level and name of the options IP_RECVERR and IPV6_RECVERR.

@@ -20,7 +20,7 @@ from ..netfilter.kernel.rtnetlink import read_network
 from ..netfilter.model import FAMILIES
 from ..trace.model.ranges import contains, union
 from ..trace.model.values import address_number, network_ranges
-from .model import Connection, family_in
+from .attempts import Connection, family_in
 
 #: Links of a VPN, and of a virtual machine as with Kata Containers, which takes the replies to our packets.
 _DIVERTING_LINKS = ("tun", "wireguard", "bridge", "xfrm")
