@@ -29,7 +29,9 @@
     - name: Change the rules
       ansible.builtin.include_tasks:
         # ansible-core 2.18 also evaluates this without the variables of a host, to find the imported files.
-        file: "{{ 'change_node_with_tasks.yml' if fleet_decision.probe_tasks | default('') else 'change_node.yml' }}"
+        file: >-
+          ../../roles/node/tasks/guard/change_node{{
+          '_with_tasks' if fleet_decision.probe_tasks | default('') else '' }}.yml
       when: fleet_decision.changes | length > 0
 
     - name: Enable or stop restoring after reboots and flushes
