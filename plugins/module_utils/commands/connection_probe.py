@@ -17,7 +17,7 @@ from ..netfilter.rules.addresses import Address, parse_address
 from ..option_table import OptionTable, option
 from ..probes import model
 from ..probes.trials import run_request
-from ..sender.attempts import AttemptOutcome
+from ..sender.attempts import DNS, UDP, AttemptOutcome, Connection
 from ..sender.packets import attempt
 from ..sender.pods import find_sources
 
@@ -41,7 +41,7 @@ class ProbeOptions(OptionTable):
 
 def protocol_for(protocol: str, port: int) -> str:
     """Return what to send to a port of a Service or pod."""
-    return model.DNS if (protocol, port) == (model.UDP, _DNS_PORT) else protocol
+    return DNS if (protocol, port) == (UDP, _DNS_PORT) else protocol
 
 
 def probe_connection(options: ProbeOptions) -> dict[str, Any]:
@@ -60,7 +60,7 @@ def probe_connection(options: ProbeOptions) -> dict[str, Any]:
         source = next(iter(find_sources([address.text if address else ""], cleanup)), None)
         if source is None:
             raise NetfilterError(f"source: no network namespace on this node has the address {options.source}")
-        connection = model.Connection(source.address, destination.text, options.port,
+        connection = Connection(source.address, destination.text, options.port,
                                       protocol_for(options.protocol, options.port))
         try:
             tried = source.run(partial(attempt, connection, options.timeout, source.namespace is not None))

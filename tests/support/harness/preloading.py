@@ -75,7 +75,7 @@ def _node_server() -> tuple[tempfile.TemporaryDirectory[str], subprocess.Popen[b
     folder, archive = tempfile.TemporaryDirectory(prefix="nodenet-python-"), agent_archive()[0]
     with socket.create_server(f"{folder.name}/socket", family=socket.AF_UNIX) as listener:
         server = subprocess.Popen(
-            [sys.executable, SITE.parent / "node_python.py", str(listener.fileno()), str(len(archive))],
+            [sys.executable, Path(__file__).with_name("node_python.py"), str(listener.fileno()), str(len(archive))],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[listener.fileno()], start_new_session=True,
             env={**os.environ, **node_environment(is_preloaded=False)})
     server.stdin.write(archive)
