@@ -13,13 +13,14 @@
   gather_facts: false
   any_errors_fatal: true
   # Ansible would parse vars_files again for each host and task.
-  vars: &variables
-    fleet_playbook: apply
-    fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
-    fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
-    fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
-    nodenet_results_dir: nodenet-results
-    nodenet_results_only: true
+  vars:
+    fleet_hosts: &hosts "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
+    <<: &variables
+      fleet_playbook: apply
+      fleet_source: "{{ query('nodenet_variable', 'fleet_source')[0] }}"
+      fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
+      nodenet_results_dir: nodenet-results
+      nodenet_results_only: true
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -41,7 +42,9 @@
   strategy: linear
   gather_facts: false
   become: true
-  vars: *variables
+  vars:
+    <<: *variables
+    fleet_hosts: *hosts
   tasks:
     - name: Compare all nodes with the plan
       when: fleet_snapshot.compares_nodes
@@ -72,6 +75,7 @@
   serial: "{{ query('nodenet_variable', 'nodenet_serial')[0] }}"
   vars:
     <<: *variables
+    fleet_hosts: "{{ query('nodenet_variable', 'fleet_order')[0] }}"
     fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
     fleet_run_id: "{{ fleet_snapshot.run_id }}"
     fleet_is_armed: "{{ fleet_written.armed | default('') == fleet_run_id }}"

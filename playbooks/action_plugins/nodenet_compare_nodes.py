@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusa
     with_advice,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import canary_first
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
@@ -77,7 +78,8 @@ class ActionModule(Step):
     def _judge_all(self, judges_losses: bool) -> dict[str, Any]:
         hosts = self.variables.get("ansible_play_hosts_all")
         records = read_records(OF_APPLY, sorted(hosts))
-        fleet = _judge_losses([record for record in records.values() if not record.error]) if judges_losses else Fleet()
+        passed = [record for record in records.values() if not record.error]
+        fleet = _judge_losses(hosts, passed) if judges_losses else Fleet()
         losses = _refusals(fleet)
         groups: dict[tuple[str, str], list[str]] = {}
         for host in hosts:
@@ -114,11 +116,14 @@ def _refusals(fleet: Fleet) -> dict[str, str]:
             for host in refusing}
 
 
-def _judge_losses(records: list[HostChanges]) -> Fleet:
+def _judge_losses(hosts: list[str], records: list[HostChanges]) -> Fleet:
     """Return the verdict with its summary. Note the floating IPs that move, for the check before each batch."""
     fleet = judge_fleet(records)
     with ReviewStore.locked() as store:
         store.taken_over = sorted(fleet.verdict.taken_over)
+        store.note_exemptions(fleet.verdict)
+        store.order = canary_first(hosts, [record for record in records
+                                           if Window.of_host(record.host).tries_connections])
     for warning in unused_warnings(fleet.verdict):
         Display().warning(printable(warning))
     lines = terminal_lines([entry for entry in fleet.entries if entry.is_accepted or entry.kind in OF_EXPECTATIONS])

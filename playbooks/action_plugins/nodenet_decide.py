@@ -16,9 +16,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules 
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import demands_of_check
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import note_guard
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import check_and_approve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import begin_write
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
@@ -60,18 +61,12 @@ class ActionModule(Step):
         record.save()
         if failure:
             return failure
-        if changes and window.has_guard and not self._task.check_mode:
-            self._note_run(arguments["dir"], arguments["run_id"])
+        found = plan.record(self.host, modules.gate) if changes else HostChanges(self.host)
+        begun = begin_write(modules, window, found._replace(sent=modules.sent), arguments["run_id"], arguments["dir"])
+        if begun.get("failed"):
+            return begun
         python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")
-        return {**task_result(results, modules.facts), "changes": changes, "probes": window.probes,
-                "probe_tasks": window.probe_tasks, "python": python}
-
-    def _note_run(self, folder: str, run_id: str) -> None:
-        try:
-            runs.save_last_run(folder, run_id, self.host)
-        except OSError as error:
-            Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: {error.strerror}. A rollback with "
-                              "--limit must name it in nodenet_rollback_run")
+        return {**task_result(results, modules.facts), **begun, "python": python}
 
 
 def _check_status(host: str, modules: NodeModules, refuses_guard: bool, selects_objects: bool) -> dict[str, Any] | None:

@@ -5,17 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.failure import failed_outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import prefix_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import note_rollback
 
 
 class ActionModule(Step):
@@ -34,12 +31,8 @@ class ActionModule(Step):
              is_confirmed: bool) -> dict[str, Any]:
         """Return ``outcome``: the result and the details for the table."""
         if failure:
-            error = _error_of_task(failure).removesuffix(".") + (self._delay_of_batch() if is_armed else "")
-            outcome, note = self._after_failure(failure["result"], rollback, is_confirmed)
-            if outcome == outcomes.ROLLED_BACK:
-                note_rollback(self.host)
-            return {"failed": True, "msg": f"{self.host}: {error}{note}",
-                    "outcome": [outcome, error if outcome == outcomes.ROLLED_BACK else error + note]}
+            outcome, message = failed_outcome(self.host, failure, rollback, is_armed, is_confirmed)
+            return {"failed": True, "msg": message, "outcome": list(outcome)}
         if changes is None:
             changes = [name for name in MODULE_ORDER
                        if (self.variables.get(f"{prefix_of(name)}_result") or {}).get("changed")]
@@ -51,38 +44,3 @@ class ActionModule(Step):
                     "msg": f"{compact_hosts(lost)}: the connection was lost. If a guard is armed on the node, the node "
                            "rolls back when the guard expires"}
         return completed
-
-    def _delay_of_batch(self) -> str:
-        """Return what to add to the error of a host whose guard has kept running while other hosts did not answer."""
-        silent = TIMED_OUT.all()
-        if not silent or self.host in silent:
-            return ""
-        return f". Its guard kept running while the batch waited for {compact_hosts(list(silent))}"
-
-    def _after_failure(self, result: Mapping[str, Any], rollback: Mapping[str, Any],
-                       is_confirmed: bool) -> tuple[str, str]:
-        """Return the outcome of a host on which a task has failed, and what to add to the error."""
-        # The node may have confirmed the run although its answer never arrived.
-        if is_confirmed or rollback.get("is_confirmed"):
-            return outcomes.FAILED, ". The node keeps its new rules."
-        if rollback.get("failed") and TIMED_OUT.get(self.host):
-            return outcomes.FAILED, ". The node rolls back by itself when its guard expires."
-        if rollback.get("failed"):
-            return outcomes.UNCONFIRMED, (f". The controller could not roll the node back ({error_of(rollback)}). The "
-                                          "node rolls back by itself when its guard expires.")
-        if rollback.get("not_restored"):
-            return outcomes.FAILED, f". The guard has ended, but {'; '.join(rollback['not_restored'])}."
-        if not rollback.get("skipped"):
-            return outcomes.ROLLED_BACK, ". The node was rolled back."
-        if result.get("unreachable_node"):
-            return outcomes.UNREACHABLE, ""
-        return outcomes.REFUSED if result.get("refused") else outcomes.FAILED, ""
-
-
-def _error_of_task(failure: Mapping[str, Any]) -> str:
-    result = failure["result"]
-    result = next((item for item in result.get("results", ()) if item.get("failed")), result)
-    message = str(result.get("msg") or "no message")
-    # These messages are complete without the name of the task.
-    is_complete = failure["action"] == "ansible.builtin.fail" or failure["action"].startswith("nodenet_")
-    return message if is_complete else f"{failure['name']}: {message}"

@@ -14,7 +14,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_APPLY, begin_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import announce_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import begin_batch
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -71,15 +72,14 @@ class ActionModule(Step):
             Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
         run_id = runs.new_run_id()
         if window.has_guard and not self._task.check_mode:
-            # A controller that is killed cannot say this later.
-            show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
-                 f"{window.guard_timeout} seconds after its change began. To undo the whole run:\n"
-                 f"  {rollback_command(run_id)}")
-        judges_losses = any(of_host.settings.refuses_losses or of_host.compares_losses for of_host in windows.values())
+            announce_run(run_id, window)
+        judges_losses = any(of_host.settings.refuses_losses or of_host.compares_losses or of_host.tries_connections
+                            for of_host in windows.values())
         return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,
                 "compares_nodes": judges_losses or any(of_host.plan_name for of_host in windows.values())}
 
     def _next_batch(self, run: dict[str, Any]) -> dict[str, Any]:
+        begin_batch()
         window = Window.of_host(self.host)
         if not window.has_current_endpoints:
             return run
@@ -89,7 +89,7 @@ class ActionModule(Step):
         snapshot = self._snapshot(window)
         plan, hosts = window.plan, self.variables.get("ansible_play_hosts_all")
         if plan and not all(map(plan.is_followed, hosts)) and (problem := plan.input_problem(snapshot)):
-            raise ValueError(problem)
+            raise ValueError(problem + plan.about_play(self.host))
         return snapshot
 
     def _snapshot(self, window: Window) -> dict[str, Any]:

@@ -30,6 +30,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcome
     Outcome,
     Outcomes,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import take_senders
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import summarise_trials
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import kill_commands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult, masked
@@ -147,6 +149,8 @@ class CallbackModule(CallbackBase):
             output.show("\n".join([*notes, "", ""]))
         if self._outcomes:
             output.show(self._outcomes.format(self._display.columns))
+        if tried := summarise_trials(take_senders()):
+            output.show("\n".join([*map(printable, tried), ""]))
         if self._report:
             output.show(self._report)
         if stranded := take_stranded_addresses():

@@ -29,9 +29,7 @@
     - name: Change the rules
       ansible.builtin.include_tasks:
         # ansible-core 2.18 also evaluates this without the variables of a host, to find the imported files.
-        file: >-
-          ../../roles/node/tasks/guard/change_node{{
-          '_with_tasks' if fleet_decision.probe_tasks | default('') else '' }}.yml
+        file: ../../roles/node/tasks/guard/change_node{{ fleet_decision.variant | default('') }}.yml
       when: fleet_decision.changes | length > 0
 
     - name: Enable or stop restoring after reboots and flushes
@@ -41,19 +39,5 @@
         rolespec_validate: false
         public: false
   rescue:
-    - name: Save the error
-      ansible.builtin.set_fact:
-        fleet_failure:
-          name: "{{ ansible_failed_task.name }}"
-          action: "{{ ansible_failed_task.action }}"
-          result: "{{ ansible_failed_result }}"
-
     - name: Roll back
-      metal.nodenet.commit_guard:
-        state: rolled_back
-        run_id: "{{ fleet_run_id }}"
-        state_dir: "{{ fleet_state_dir }}"
-      register: fleet_rollback
-      # The last task of the batch reports the result. The run fails with the first error.
-      ignore_errors: true
-      when: fleet_is_armed and not fleet_is_confirmed
+      ansible.builtin.import_tasks: ../../roles/node/tasks/guard/roll_back.yml

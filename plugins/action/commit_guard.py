@@ -18,6 +18,7 @@ from ..plugin_utils.change.write.armed_guards import noting_guard
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.report.diff import without_hidden_diff
+from ..plugin_utils.common.runtime.time_limit import limit_guarded_role
 from ..plugin_utils.common.variables.option_variables import rewrite_messages
 from ..plugin_utils.common.variables.settings import Variables, task_options
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
@@ -29,6 +30,7 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         warn_about_unknown(task_vars or {})
+        limit_guarded_role(self, Variables.of_task(self, task_vars))
         return failing_if_lost(lambda: self._run_module(task_vars), task_vars or {})
 
     def _run_module(self, task_vars: dict[str, Any] | None) -> dict[str, Any]:

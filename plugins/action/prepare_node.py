@@ -22,7 +22,7 @@ from ..plugin_utils.common.node.role_task import shown_result
 from ..plugin_utils.common.runtime.inner_action import module_defaults
 from ..plugin_utils.common.runtime.python import NEWER_PYTHON, run_on_node, with_interpreter
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
-from ..plugin_utils.common.runtime.time_limit import PACKAGE_ACTION, keeping_limit
+from ..plugin_utils.common.runtime.time_limit import PACKAGE_ACTION, keeping_limit, limit_guarded_role
 from ..plugin_utils.common.variables.evaluated_once import HAS_LOOK
 from ..plugin_utils.common.variables.near_misses import refuse_near_misses
 from ..plugin_utils.common.variables.settings import Variables
@@ -71,6 +71,7 @@ class ActionModule(ActionBase):
             stop_if_refused(host, self._task)
         arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
         record = HostRecord.read(host)
+        limit_guarded_role(self, settings)
         result = record.take_checked(arguments["stage"], arguments, is_check)
         # Check mode has written no rules, and without auto the task before the rules has decided.
         if arguments["stage"] == AFTER_RULES and (is_check or arguments["route_localnet"] != "auto"):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: change_step
-short_description: Check the variables of a playbook, or review the changes of a role
+short_description: Check the variables of a playbook, or take a step of a review or a write
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (!UNKNOWN)
@@ -25,8 +25,15 @@ options:
     description:
       - V(check_variables) in a playbook. V(look), V(join_modules), V(summarise) and V(refuse) in a role.
       - V(look) and V(join_modules) connect to the node. They change no rules.
+      - Other values are internal steps of a write under a guard.
     type: str
     required: true
+  arguments:
+    description:
+      - The input of an internal step.
+    type: dict
+    default: {}
+    version_added: 0.10.0
 attributes:
   check_mode:
     support: full

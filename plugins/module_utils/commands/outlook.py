@@ -6,16 +6,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
 
-from ..agent.earlier_runs import last_configuration
-from ..agent.followed_input import input_for_check, may_be_followed
-from ..agent.last_applied import MODULE_ORDER
-from ..agent.last_input import items_in, other_readable_params, recorded_params
-from ..cluster.input import cluster_objects, with_inline_services, with_one_file
-from ..expectations.node_check import NodeCheck, RunObjects
+from ..expectations.node_check import NodeCheck
 from ..expectations.results import EXPECTED, as_json, from_json
 from ..felix.address_names import FLOATING_IPS, POOLS
 from ..kube_proxy.iptables.read_options import options_from_rules
@@ -26,14 +20,11 @@ from ..netfilter.nftables.model import NftTable
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from ..reconcile.definition import ModuleDefinition
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits
 from ..reconcile.run import run_plan
-from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import ALL_DESTINATIONS, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
-from ..state_dir import StateDir
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange, TrafficEffects, row_key
 from ..trace.evaluate.rule_set import RuleSet
@@ -42,6 +33,7 @@ from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, begin_whole_run, entries_in, plans_on
 from .run_module import validated_run
+from .run_objects import objects_of_run
 
 #: A node with more routes returns only those of its own floating IPs.
 _MOST_ROUTES = 1000
@@ -71,7 +63,7 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     if changes:
         _add_effects(result, whole, changes, runs, compares_all, edits)
     if expectations:
-        check = NodeCheck(whole, from_json(expectations["request"]), _objects(whole, *source[0]))
+        check = NodeCheck(whole, from_json(expectations["request"]), objects_of_run(whole.node, *source[0]))
         return {**result, EXPECTED: as_json(check.paths())}
     return dict(result)
 
@@ -101,31 +93,6 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
         rows = list(described_rows()) if has_losses else []
         lost = [(row_key(change), row, content) for row, content, change in rows if content.is_loss]
         result["nodenet_causes"] = find_causes(whole, runs, edits, rows or described_rows(), lost)
-
-
-def _objects(whole: WholeRun, definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]) -> RunObjects:
-    """Return the objects of a module's run. If it has none, return those of the Services that the node has."""
-    task = definition.options.from_params(with_one_file(params), True)
-    state_dir = StateDir(task.state_dir)
-    if definition.has_services and may_be_followed(task):
-        followed = input_for_check(state_dir, definition.name, whole.node, task.cluster_read_at).merged(task, [])
-        if followed is not None:
-            return RunObjects(followed, has_earlier_run=True)
-    return _with_last_run(task, params, definition.has_services)
-
-
-def _with_last_run(task: ModuleOptions, params: Mapping[str, Any], has_services: bool) -> RunObjects:
-    stored = last_configuration(StateDir(task.state_dir), MODULE_ORDER[0])
-    has_earlier_run = bool(stored.params or recorded_params(stored.module))
-    last = other_readable_params(replace(task, cluster=None), stored)
-    objects = RunObjects((), None, has_earlier_run, lacks_old_objects=has_services and not last)
-    if task.state != "present" or not (task.cluster or has_services):
-        return objects._replace(after=items_in(last) if last else ())
-    if has_services and other_readable_params(task, stored):
-        objects = objects._replace(before=items_in(last))
-    in_file = cluster_objects(task, None, []) if task.cluster else None
-    return objects._replace(after=with_inline_services(in_file or (), params.get("services"),
-                                                       params.get("endpoint_slices")))
 
 
 def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> OutlookFields:

@@ -106,7 +106,7 @@ class ConnectionFinder:
         clients = {client: sources for client, sources in self._clients(expectation.source).items() if sources}
         if not clients:
             return []
-        receivers = self._addresses_of(expectation.reaches) if expectation.reaches else ()
+        receivers = self.addresses_of(expectation.reaches) if expectation.reaches else ()
         is_bound = bool(as_network(expectation.source))
         connections = [destination._replace(client=client, source=source, receivers=receivers, is_bound=is_bound)
                        for destination in self.destinations(expectation, is_outside=clients.keys() == {OUTSIDE})
@@ -162,7 +162,7 @@ class ConnectionFinder:
                 OUTSIDE: [network] if self._layout.outside_part(network) else []}
 
     def _single_client(self, source: str) -> dict[str, Sequence[str]]:
-        addresses = self._addresses_of(source)
+        addresses = self.addresses_of(source)
         node = self.node_of(addresses[0])
         if node == self._view.node:
             return {NODES if addresses[0] in self._view.addresses else PODS: addresses}
@@ -175,7 +175,7 @@ class ConnectionFinder:
         is_own = address in self._view.addresses or address in self._view.pods
         return self._view.node if is_own else self._layout.node_of(address)
 
-    def _addresses_of(self, pod: str) -> Sequence[str]:
+    def addresses_of(self, pod: str) -> Sequence[str]:
         """Return the addresses of a pod that is given by its name or by an address."""
         if as_address(pod):
             return [pod]
@@ -235,7 +235,7 @@ class ConnectionFinder:
         if target.kind == "Pod" or (not target.kind and target.name in self._view.named_pods):
             if not target.port:
                 raise Unresolved(f"the pod {target.name} needs the number of a port")
-            return _to_hosts(self._addresses_of(target.name), "pod", target)
+            return _to_hosts(self.addresses_of(target.name), "pod", target)
         if not self._layout.services:
             raise Unresolved("the input has no Services", is_certain=False)
         raise Unresolved(f"the cluster has no Service {target.name}")

@@ -59,6 +59,18 @@ class ServiceFrontend(NamedTuple):
         return self.kind not in (CLUSTER_IP, _HEADLESS)
 
 
+class RunObjects(NamedTuple):
+    """The objects of the cluster."""
+
+    after: Sequence[Any]
+    #: Those of the node's last run; None if they are the same, or unknown.
+    before: Sequence[Any] | None = None
+    has_earlier_run: bool = False
+    #: Whether the run writes the rules of Services, and their old objects are unknown.
+    lacks_old_objects: bool = False
+    is_followed: bool = False
+
+
 def is_within(network: str, networks: Iterable[str]) -> bool:
     """Return whether some networks have all addresses of a network, or one address."""
     same_family = [other for other in networks if (":" in other) == (":" in network)]
@@ -184,10 +196,15 @@ class ClusterLayout:
         return subtract(network_ranges(network), self._inside[str(family_of(network.partition("/")[0]))])
 
     @cached_property
-    def _inside(self) -> dict[str, Ranges]:
+    def wide_pod_networks(self) -> list[str]:
+        """Networks around those that the nodes have for their pods."""
         assigned = [ip_network(text) for networks in self._assigned.values() for text in networks]
-        pods = self.pools or [str(network.supernet(new_prefix=min(network.prefixlen, _POD_PREFIX[network.version])))
-                              for network in assigned]
+        return sorted({str(network.supernet(new_prefix=min(network.prefixlen, _POD_PREFIX[network.version])))
+                       for network in assigned})
+
+    @cached_property
+    def _inside(self) -> dict[str, Ranges]:
+        pods = self.pools or self.wide_pod_networks
         texts = [*pods, *self.node_by_pod, *self.node_by_address, *self.service_cidrs,
                  *(frontend.address for frontend in self.all_frontends if frontend.address)]
         return {family: union(map(network_ranges, of_family(texts, family))) for family in FAMILIES}

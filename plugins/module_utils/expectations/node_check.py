@@ -25,7 +25,7 @@ from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
 from .connections import ConnectionFinder, ExpectedConnection, NotExposed, Unresolved
 from .expectation import NODES, OUTSIDE, PODS, Expectation, as_address, unknown_via
-from .layout import ClusterLayout, of_family
+from .layout import ClusterLayout, RunObjects, of_family
 from .node_rules import FamilyRules
 from .results import (
     BothSides,
@@ -48,17 +48,6 @@ from .written_services import WrittenServices
 _MOST_PEERS = 32
 #: Connections that differ only in their address.
 _Group = list[ExpectedConnection]
-
-
-class RunObjects(NamedTuple):
-    """The objects of the cluster."""
-
-    after: Sequence[Any]
-    #: Those of the node's last run; None if they are the same, or unknown.
-    before: Sequence[Any] | None = None
-    has_earlier_run: bool = False
-    #: Whether the run writes the rules of Services, and their old objects are unknown.
-    lacks_old_objects: bool = False
 
 
 class _Resolved(NamedTuple):
@@ -84,8 +73,7 @@ class NodeCheck:
         self._is_first_write = (self._has_changes and request.has_all_modules and not objects.has_earlier_run
                                 and has_no_rules([change.before for change in whole.changes]))
         self._layout = self._both_layouts = ClusterLayout(objects.after, request.pods)
-        names = [*request.node_names, whole.node.hostname()]
-        self._node = next((name for name in names if name in self._layout.nodes), request.node_names[:2][-1])
+        self._node = request.node_among(self._layout.nodes, whole.node.hostname())
         self._view = viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if (before := self._old_objects(objects)) is not None:
@@ -116,10 +104,8 @@ class NodeCheck:
                                            for entry in self._request.entries])
 
     def _entries(self) -> list[EntryPaths]:
-        others = [RequestedEntry(entry, is_selected=False, other_hosts=entry.via)
-                  for entry in self._request.of_other_hosts]
         resolved = [(entry, _resolve(self._old, entry), _resolve(self._new, entry))
-                    for entry in (*self._request.entries, *others)]
+                    for entry in self._request.all_entries]
         self._local_clients = {group[0].source for _entry, *sides in resolved for side in sides
                                for group in side.groups.values() if group[0].client == PODS}
         return [EntryPaths(entry.expectation, list(self._starts(entry.expectation, old, new)),

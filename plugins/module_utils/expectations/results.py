@@ -9,12 +9,13 @@ Each travels as one JSON text with named fields, because Ansible spends time on 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ..text_enum import TextEnum
 from ..trace.model.ranges import Ranges
 from .expectation import Expectation
+from .trials.records import EntryTargets, ExpectedTrial, Tally, TrialSet, TrialTarget
 
 #: The key of the ``NodePaths`` in an outlook.
 EXPECTED = "expectations"
@@ -50,6 +51,16 @@ class ExpectationRequest(NamedTuple):
     is_retired: bool = False
     #: The entries that only other hosts have. Their connections can end on this one.
     of_other_hosts: Sequence[Expectation] = ()
+
+    @property
+    def all_entries(self) -> list[RequestedEntry]:
+        """The host's own entries, and those of other hosts."""
+        return [*self.entries, *(RequestedEntry(entry, is_selected=False, other_hosts=entry.via)
+                                 for entry in self.of_other_hosts)]
+
+    def node_among(self, nodes: Container[str], hostname: str) -> str:
+        """Return what the host is called in a cluster with these Nodes."""
+        return next((name for name in (*self.node_names, hostname) if name in nodes), self.node_names[:2][-1])
 
     def as_argument(self, module: str, options: Mapping[str, Any]) -> dict[str, Any]:
         """Return the argument of an outlook. ``module``: the one whose ``options`` have the objects of the cluster."""
@@ -222,10 +233,10 @@ class NodePaths(NamedTuple):
 _TYPE = "@"
 _TYPES: dict[str, Any] = {record.__name__: record for record in (
     Expectation, RequestedEntry, ExpectationRequest, Handover, Way, BothSides, Start, EntryProblem, Target, EntryPaths,
-    Arrival, OuterLink, NodePaths)}
+    Arrival, OuterLink, NodePaths, TrialTarget, EntryTargets, Tally, ExpectedTrial, TrialSet)}
 
 
-def as_json(record: ExpectationRequest | NodePaths) -> str:
+def as_json(record: ExpectationRequest | NodePaths | TrialSet) -> str:
     """Return the text of a record, without the fields that have their defaults."""
     return json.dumps(_plain(record), separators=(",", ":"))
 

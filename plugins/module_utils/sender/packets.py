@@ -41,10 +41,12 @@ def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.
     return client
 
 
-def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0, binds: bool = True) -> Attempt:
+def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0, binds: bool = True,
+            datagrams: int = 1) -> Attempt:
     """Make a TCP handshake without data, or send one datagram. Raises ``OSError`` if there is no socket for it.
 
     Without ``binds``, the kernel chooses the source address, as it does for most applications.
+    ``datagrams``: how often one is sent within the ``seconds``, if there is no reply.
     """
     kind = socket.SOCK_STREAM if connection.protocol == TCP else socket.SOCK_DGRAM
     with open_socket(connection if binds else connection._replace(source=""), kind) as client:
@@ -55,6 +57,10 @@ def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0, 
         try:
             client.connect((connection.address, connection.port))
             if connection.protocol != TCP:
+                client.settimeout(seconds / datagrams)
+                for _repetition in range(datagrams - 1):
+                    with suppress(socket.timeout):
+                        return _exchange(client, connection, tag)
                 return _exchange(client, connection, tag)
         except OSError as error:
             return _failure(client, connection, error, seconds)

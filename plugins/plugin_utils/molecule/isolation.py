@@ -49,7 +49,7 @@ _REPLACED: dict[str, Any] = {
     "calico_nat_cluster": "{{ node_cluster }}", "kube_nat_remote_src": False, "calico_nat_remote_src": False,
     "nodenet_hosts": _GROUP, "nodenet_serial": "100%", "nodenet_plan": False, "nodenet_current_endpoints": False,
     "nodenet_probes": [], "nodenet_probe_tasks": False, "nodenet_max_service_loss_percent": 100,
-    "nodenet_commit_confirm": False, "nodenet_strict": False,
+    "nodenet_commit_confirm": False, "nodenet_strict": False, "node_probe_expectations": False,
     "nodenet_refuse": [], "node_refuse": [], "kube_nat_refuse": [], "calico_nat_refuse": [],
     "nodenet_accept": [], "node_accept": []}
 

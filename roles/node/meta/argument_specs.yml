@@ -134,6 +134,11 @@ argument_specs:
             Variables such as C(node_expect__edge) add entries. See docs/expectations.md.
         type: list
         elements: dict
+      node_probe_expectations: &node_probe_expectations
+        description:
+          - Write under a guard, open the connections of O(node_expect) before and after the write, and roll back if one
+            stops working. It is off unless you set it. See docs/real-connections.md.
+        type: bool
       node_guard: &node_guard
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the node. The modules write only while it
@@ -172,6 +177,7 @@ argument_specs:
       node_refuse: *node_refuse
       node_accept: *node_accept
       node_expect: *node_expect
+      node_probe_expectations: *node_probe_expectations
       node_guard: *node_guard
       node_expect_plans: *node_expect_plans
   review:

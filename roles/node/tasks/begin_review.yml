@@ -8,6 +8,6 @@
   tags: [nodenet, always]
 
 - name: Check for losses before anything is written
-  ansible.builtin.include_tasks: judge.yml
+  ansible.builtin.include_tasks: judge_writes.yml
   when: node_look.judges | default(false) or node_look.marker | default('') is exists
   tags: [nodenet, always]

@@ -36,7 +36,7 @@ class ForkedModules(NodeModules):
         self._node, self.host, self.sent, self.commands = node, node.name, options, []
         self.expectations, self.record = [read_expectation("entry", entry) for entry in expect], HostRecord(node.name)
 
-    def _expectation_request(self, sent):
+    def expectation_request(self, sent):
         module, options = next(iter(sent.items()))
         entries = [requested_entry(entry, [options["node_name"]], {}) for entry in self.expectations]
         return ExpectationRequest(entries, [options["node_name"]]).as_argument(module, options) if entries else None

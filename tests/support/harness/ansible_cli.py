@@ -10,6 +10,7 @@ With ``NODENET_NO_PATCHES``, each run is a new process.
 
 from __future__ import annotations
 
+import ctypes
 import functools
 import gc
 import importlib
@@ -29,19 +30,21 @@ from support.harness import preloading
 
 def run_ansible(program: str, *arguments: str, folder: Path | None = None,
                 environment: Mapping[str, str] | None = None,
-                collections: str = "") -> subprocess.CompletedProcess[str]:
+                collections: str = "", namespace: str = "") -> subprocess.CompletedProcess[str]:
     """Run ``ansible``, ``ansible-playbook`` or ``ansible-inventory`` in ``folder``.
 
     ``environment`` has additional variables. For settings that Ansible reads when it is imported, such as
     ``ANSIBLE_FORKS``, use an option instead. ``collections``: where Ansible finds another version of the collection.
+    ``namespace``: the network namespace of the controller.
     """
     if not preloading.HAS_PATCHES:
-        return subprocess.run([Path(sys.executable).with_name(program), *arguments], cwd=folder, check=False,
+        enter = ["nsenter", f"--net=/run/netns/{namespace}"] if namespace else []
+        return subprocess.run([*enter, Path(sys.executable).with_name(program), *arguments], cwd=folder, check=False,
                               env={**_environment(collections), **(environment or {})}, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True)
     with tempfile.TemporaryFile("w+") as stdout, tempfile.TemporaryFile("w+") as stderr:
         is_preloaded = preloading.is_allowed and not collections
-        request = {"argv": [program, *arguments], "folder": str(folder or Path.cwd()),
+        request = {"argv": [program, *arguments], "folder": str(folder or Path.cwd()), "namespace": namespace,
                    "environment": {**os.environ, **preloading.node_environment(is_preloaded), **(environment or {})},
                    "output": [f"/proc/{os.getpid()}/fd/{file.fileno()}" for file in (stdout, stderr)]}
         server = _server(collections, is_preloaded)
@@ -149,7 +152,7 @@ def _parse_roles() -> None:
 
     top, load = Path(collection.__path__[0]), dataloader.DataLoader.load
     parsed = {str(path): dataloader.DataLoader().load_from_file(str(path), unsafe=True, trusted_as_template=True)
-              for pattern in ("roles/*/*/*.yml", "playbooks/*.yml", "playbooks/tasks/*.yml")
+              for pattern in ("roles/*/**/*.yml", "playbooks/*.yml", "playbooks/tasks/*.yml")
               for path in top.glob(pattern)}
 
     def load_parsed(self, data, file_name=None, *arguments, **options):
@@ -160,7 +163,7 @@ def _parse_roles() -> None:
     dataloader.DataLoader.load = load_parsed
 
 
-def _run(argv: list[str], folder: str, environment: dict[str, str], output: list[str]) -> None:
+def _run(argv: list[str], folder: str, environment: dict[str, str], output: list[str], namespace: str) -> None:
     from ansible import constants
     from ansible.cli.adhoc import AdHocCLI
     from ansible.cli.inventory import InventoryCLI
@@ -168,6 +171,9 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
 
     for descriptor, path in enumerate(output, 1):
         os.dup2(os.open(path, os.O_WRONLY), descriptor)
+    if namespace:
+        with open(f"/run/netns/{namespace}", "rb") as file:
+            assert ctypes.CDLL(None).setns(file.fileno(), 0) == 0
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment)

@@ -69,12 +69,12 @@ def write_inventory(folder: Path, nodes: Mapping[str, Node], **variables: Any) -
 
 
 def run_playbook(folder: Path, playbook: str, *options: str, environment: Mapping[str, str] | None = None,
-                 **variables: Any) -> PlaybookRun:
+                 namespace: str = "", **variables: Any) -> PlaybookRun:
     """Run a playbook with ``folder/inventory.yml``. ``variables`` become extra variables."""
     if variables:
         options += ("-e", json.dumps(variables))
     done = run_ansible("ansible-playbook", "-i", str(folder / "inventory.yml"), playbook, *options, folder=folder,
-                       environment=environment)
+                       environment=environment, namespace=namespace)
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 

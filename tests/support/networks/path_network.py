@@ -66,13 +66,11 @@ _FIREWALLS = {"ufw": _ufw, "firewalld": _firewalld, "docker": _docker, "stateles
 
 
 class PathNetwork:
-    def __init__(self, stack, kind, chance):
-        self.kind = kind
-        self.with_uplink, self.rp_filter = chance.sample(NUMBERS, chance.randint(1, 2)), chance.choice([0, 1, 2])
-        self.firewalls = {
-            f"node{number}": (chance.choice(list(_FIREWALLS)),
-                              [key for key in ("tunnel", "pods", "to pods", "ssh", "eth1") if chance.random() < 0.55])
-            for number in chance.sample(NUMBERS, chance.randint(1, 3))}
+    def __init__(self, stack, kind, chance=None):
+        """Without ``chance``, the nodes have one uplink and no firewall."""
+        self.kind, self.with_uplink, self.rp_filter, self.firewalls = kind, [], 0, {}
+        if chance:
+            self._draw(chance)
         self._ports = {"router": [FAR_PORT], **{f"node{number}": [*HOST_PORTS, *NODE_PORTS] for number in NUMBERS},
                        **{f"pod{number}": [POD_PORT] for number in NUMBERS}}
         self.hosts = {name: stack.enter_context(node()) for name in self._ports}
@@ -84,6 +82,13 @@ class PathNetwork:
         for number in self.with_uplink:
             self.hosts[f"node{number}"].exec("sh", "-c",
                                              f"echo {self.rp_filter} >/proc/sys/net/ipv4/conf/eth1/rp_filter")
+
+    def _draw(self, chance):
+        self.with_uplink, self.rp_filter = chance.sample(NUMBERS, chance.randint(1, 2)), chance.choice([0, 1, 2])
+        self.firewalls = {
+            f"node{number}": (chance.choice(list(_FIREWALLS)),
+                              [key for key in ("tunnel", "pods", "to pods", "ssh", "eth1") if chance.random() < 0.55])
+            for number in chance.sample(NUMBERS, chance.randint(1, 3))}
 
     def __str__(self):
         return (f"{self.kind}; eth1 with rp_filter={self.rp_filter} on the nodes {self.with_uplink}; "

@@ -2,6 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 """``make demo``: reviews a change of two simulated nodes, refuses its loss, applies the rest, and rolls it back.
+Then a write breaks a real connection, and undoes itself.
 
 It runs the real playbooks, and stops if one of them or a connection has another result than the demo describes.
 check.sh starts it in new mount, network and PID namespaces, so only its files in a temporary directory remain.
@@ -30,6 +31,8 @@ WINDOW = [("cluster.yml", "[10.244.1.11]", "[10.244.2.11]"),
           ("inventory.yml", "mappings: []", "mappings: [{external: 198.51.100.12, internal: 10.244.2.11}]"),
           ("inventory.yml", "block_cidrs: []", "block_cidrs: [10.96.0.0/12, 203.0.113.0/24]")]
 CORRECTION = [("inventory.yml", "10.96.0.0/12, 203.0.113.0/24]", "10.96.0.0/12]")]
+#: No review can know that nothing listens in the pod job.
+DEAD_ENDPOINT = [("cluster.yml", "[10.244.2.11]", "[10.245.1.11]")]
 #: The client's error if a packet circles until its TTL ends, or if it is dropped.
 LOOPS, IS_DROPPED = "No route to host", "timed out"
 
@@ -72,6 +75,13 @@ def main() -> None:
     step("4. Roll back")
     playbook("rollback")
     connect(is_changed=False)
+    step("5. Give shop/web a pod that does not listen. The review passes, but the write tries the connections")
+    edit(DEAD_ENDPOINT)
+    output = playbook("apply", "-e", "node_probe_expectations=true", fails=True)
+    if "1 broken by this run" not in output:
+        sys.exit("Apply has failed, but not for a broken connection.")
+    connect(is_changed=False)
+
     step("The demo has succeeded. Its nodes are removed. Open the page of the refused plan in a browser:")
     print(Path("refused/plan.html").resolve(strict=True))
 

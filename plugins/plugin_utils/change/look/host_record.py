@@ -92,6 +92,12 @@ class HostRecord:
     approved: dict[str, str] = field(default_factory=dict)
     #: Whether each of these modules was judged with the objects of the follower.
     followed: dict[str, bool] = field(default_factory=dict)
+    #: Whether the role writes its changes under a guard, before the tasks of its modules.
+    needs_guard: bool = False
+    #: The result of each module in that write, which these tasks return.
+    written: dict[str, dict[str, Any]] = field(default_factory=dict)
+    #: The ``Outcome`` of that write, if it has failed.
+    outcome: list[str] = field(default_factory=list)
     #: Why the host has failed.
     error: str = ""
 

@@ -140,10 +140,11 @@ class NodeModules:
     def _outlook_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         if any(arguments.get("saves") for arguments in sent.values()):
             return None
-        return {"compares_all": self.needs_verdict, "expectations": self._expectation_request(sent),
+        return {"compares_all": self.needs_verdict, "expectations": self.expectation_request(sent),
                 "is_summarised": self.record.stage == ReviewStage.OPEN}
 
-    def _expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
+    def expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
+        """Return what the node needs to look up the expectations. ``sent``: the arguments of each module."""
         if not self.traces_paths or not sent:
             return None
         prepares = self._is_whole() and needs_prerequisites(self.variables)
@@ -229,7 +230,7 @@ class NodeModules:
             sent, edits = {name: with_cached_cluster(values) for name, values in self.sent.items()}, edits_in(results)
             outlook = self.command(OUTLOOK, {
                 "runs": [{"module": name, "options": sent[name]} for name in edits], "edits": edits,
-                "compares_all": compares_all, "expectations": self._expectation_request(sent)})
+                "compares_all": compares_all, "expectations": self.expectation_request(sent)})
         if outlook.get("pods"):
             outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
         return outlook
@@ -291,7 +292,7 @@ class NodeModules:
         demands, (values, names) = self._demands, options
         if demands.guard:
             if values.get("guard"):
-                Display().warning(f"{names['guard']}: {values['guard']} is ignored, because this playbook arms its own "
+                Display().warning(f"{names['guard']}: {values['guard']} is ignored, because this run arms its own "
                                   "guard. To use yours, set nodenet_commit_confirm: false")
             values["guard"] = demands.guard
         if demands.review and module == KUBE_PROXY:

@@ -31,7 +31,7 @@ def entries_of_play(action: Any, variables: Variables) -> list[Expectation]:
             for _host, of_host in variables_by_host(variables):
                 # The task of that host reports an invalid list.
                 with suppress(AnsibleError, ValueError):
-                    entries.update(dict.fromkeys(_entries_of(of_host)))
+                    entries.update(dict.fromkeys(entries_of_host(of_host)))
         # A text has none of Ansible's types.
         return as_json(ExpectationRequest((), (), of_other_hosts=list(entries)))
 
@@ -42,6 +42,6 @@ def entries_of_play(action: Any, variables: Variables) -> list[Expectation]:
     return list(from_json(text).of_other_hosts)
 
 
-def _entries_of(host: Variables) -> list[Expectation]:
+def entries_of_host(host: Variables) -> list[Expectation]:
     """Evaluate the lists without storing their values, which belong to the tasks of that host."""
     return read_expectations(host.raw, lambda name: evaluate(host.templar, host.raw.get(name)))

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -20,7 +21,9 @@ from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ...common.cluster.file import load_items
 from ...common.report.values import first_of
+from ...common.variables.protections import PROTECTING, protects_less
 from ...common.variables.settings import KUBE_PROXY, Options
+from ...common.variables.variable_table import Pin
 from ...common.written import written_so_far
 from ..judge.losses import ShownLosses, node_traffic
 from ..records.store import ReviewStore
@@ -95,6 +98,24 @@ class EnforcedPlan:
     def weaker_settings(self, host: str, settings: WindowSettings, hosts: int) -> Iterator[str]:
         """Compare the settings of one host of a run with those that the plan has shown."""
         return weaker_settings(self._pinned("variables", host) or {}, settings, hosts)
+
+    def about_play(self, host: str) -> str:
+        """Return what to add to a refusal of apply, if the review had variables that apply does not get."""
+        names = (self._pinned("play", host) or {}).get("variables")
+        if not names:
+            return ""
+        return (f". The play of the review sets {first_names(names, 10)}. Apply gets no variables of a play or its "
+                "vars_files: move them to the inventory, or write with that play")
+
+    def unpinned_protections(self, host: str, batches: Sequence[int | str], hosts: int) -> Iterator[str]:
+        """Yield a warning for each other protection of the review's play that a run on so many hosts lacks."""
+        play, pinned = self._pinned("play", host) or {}, self._pinned("variables", host) or {}
+        if names := sorted(PROTECTING.intersection(play.get("variables", ())).difference(pinned)):
+            yield (f"{', '.join(names)}: the play of the review sets this, but apply gets no variables of a play. Set "
+                   "it in the inventory")
+        if play.get("serial") and protects_less(Pin.SMALLER_BATCHES, play["serial"], batches, hosts):
+            yield (f"the play of the review has serial: {json.dumps(play['serial'])}, but apply has larger batches. "
+                   "Set nodenet_serial in the inventory")
 
     def node_problem(self, host: str, results: _Results, modules: CheckedModules) -> str:
         """Compare the results of the modules on a host, by module, with the plan."""

@@ -57,6 +57,8 @@ def joined_pins(earlier: Pins, later: Pins) -> Pins:
     parts = earlier.get("parts") or dict.fromkeys(earlier["options"], 0)
     return {**{name: {**earlier.get(name, {}), **pinned} for name, pinned in later.items()},
             "parts": {**parts, **dict.fromkeys(later["options"], max(parts.values()) + 1)},
+            "play": {**later["play"],
+                     "variables": sorted({*earlier["play"]["variables"], *later["play"]["variables"]})},
             # Each role compares these with its own variables.
             "variables": {name: value for name, value in later["variables"].items()
                           if earlier["variables"].get(name) == value}}

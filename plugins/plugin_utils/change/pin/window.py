@@ -9,13 +9,15 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any
 
+from ansible.utils.display import Display
+
 from ....module_utils.messages import first_names
 from ...common.report.values import first_of
 from ...common.written import written_so_far
 from ..judge.losses import ShownLosses
 from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
-from .window_settings import WindowSettings
+from .window_settings import TRIES, WindowSettings
 
 _NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
             "out with nodenet_hosts or --limit")
@@ -24,7 +26,7 @@ _read_plan = cache(EnforcedPlan)
 
 
 class Window:
-    """The window of one host in the playbook apply, or in a role, which has neither guard nor probes."""
+    """The window of one host in the playbook apply, or in a role. That has a guard only if it tries connections."""
 
     def __init__(self, settings: WindowSettings) -> None:
         """Raise ``ValueError`` for invalid settings, and for those that contradict each other."""
@@ -40,6 +42,9 @@ class Window:
         self.probe_tasks: str = (value("nodenet_probe_tasks") or {}).get("path", "")
         self.plan_name: str = value("nodenet_plan")
         self.batches: list[int | str] = value("nodenet_serial")
+        self.tries_connections: bool = value(TRIES)
+        if self.tries_connections and not self.has_guard:
+            raise ValueError(f"{TRIES}: true needs a guard to undo a write. Remove nodenet_commit_confirm: false")
         # An invalid entry on one host stops the run before the first batch.
         value("node_expect")
         if value("nodenet_planned_input") and self.plan_name and self.has_current_endpoints:
@@ -65,7 +70,8 @@ class Window:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
         if self.is_strict and any(result.get("is_node") is False for result in results.values()):
             return _NO_NODE
-        return self.plan.node_problem(host, results, modules) if self.plan else ""
+        problem = self.plan.node_problem(host, results, modules) if self.plan else ""
+        return problem + self.plan.about_play(host) if self.plan and problem and not modules.IS_ROLE else problem
 
     @property
     def compares_losses(self) -> bool:
@@ -81,12 +87,16 @@ class Window:
         """Return the losses of a host that a strict window refuses. Those of floating IPs need the verdict."""
         return self.plan.loss_problem(host, results, outlook) if self.is_strict and self.plan else ""
 
-    def missing_protections(self) -> Iterator[str]:
-        """Yield what a strict window lacks to change a node."""
+    def check_protections(self) -> None:
+        """Raise ``ValueError`` if a strict window lacks something to change a node."""
+        if self.is_strict and (missing := list(self._missing_protections())):
+            raise ValueError(f"nodenet_strict: true needs {'; and '.join(missing)}")
+
+    def _missing_protections(self) -> Iterator[str]:
         if not self.plan_name:
             yield "a reviewed plan: run metal.nodenet.plan, and pass its plan.json as nodenet_plan"
-        if not self.probes and not self.probe_tasks:
-            yield "a probe: set nodenet_probes or nodenet_probe_tasks"
+        if not (self.probes or self.probe_tasks or self.tries_connections):
+            yield "a probe: set nodenet_probes or nodenet_probe_tasks, or node_probe_expectations"
         if not self.has_guard:
             yield "a guard: remove nodenet_commit_confirm: false"
 
@@ -98,19 +108,23 @@ def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> 
     for host, settings in by_host.items():
         try:
             window = windows[host] = Window(settings)
-            if window.is_strict and not check_mode and (missing := list(window.missing_protections())):
-                raise ValueError(f"nodenet_strict: true needs {'; and '.join(missing)}")
+            if not check_mode:
+                window.check_protections()
         except ValueError as error:
             invalid.setdefault(str(error).rstrip("."), []).append(host)
     if invalid:
         raise ValueError(f"{_with_hosts(invalid)}. {written_so_far()}")
     weaker: dict[str, list[str]] = {}
+    about_play = ""
     for host, window in windows.items():
         if window.plan:
             for text in dict.fromkeys(window.plan.weaker_settings(host, window.settings, len(windows))):
                 weaker.setdefault(text, []).append(host)
+                about_play = about_play or window.plan.about_play(host)
+            for warning in window.plan.unpinned_protections(host, window.batches, len(windows)):
+                Display().warning(warning)
     if weaker:
-        raise ValueError(less_protection(_with_hosts(weaker)))
+        raise ValueError(less_protection(_with_hosts(weaker) + about_play))
     return windows
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -25,10 +25,12 @@ from ...common.variables.resolver import PLAYBOOK, resolve, value_or_default
 from ...common.variables.role_defaults import ROLE_DEFAULTS
 from ...common.variables.settings import Variables, audited_modules, role_variables, unstored_modules
 from ...common.variables.variable_table import VARIABLES
+from ...common.variables.variable_values import OF_GUARDED_WRITES
 from ..judge.gate import REFUSING, Gate
 from .probes import describe_probe, probe_steps
 
-SERIAL = "nodenet_serial"
+SERIAL, TRIES = "nodenet_serial", "node_probe_expectations"
+_OF_GUARD = (*OF_GUARDED_WRITES, "nodenet_commit_confirm_timeout")
 #: The setting that says whether and where a host stores its configuration. Only a run with a plan has it.
 STORAGE = "storage"
 #: The key of a playbook's snapshot which says that the run has resolved the settings.
@@ -75,8 +77,12 @@ def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSetting
 
 
 def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: bool) -> WindowSettings:
-    """Return the settings of a role's host. Only a role that enforces or makes a plan has any."""
+    """Return the settings of a role's host. Only a role that has a guard, or enforces or makes a plan, has any."""
     settings = WindowSettings({}, {}, makes_plan=makes_plan)
+    _add(settings, TRIES, resolve, variables, TRIES)
+    if settings.values.get(TRIES):
+        for name in _OF_GUARD:
+            _add(settings, name, _host_value, name, variables, name in variables.raw)
     if not (is_pinned or makes_plan):
         return settings
     names = [*REFUSING, "nodenet_current_endpoints"]
@@ -88,6 +94,14 @@ def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: 
     if role == "node":
         _add(settings, STORAGE, _storage, variables)
     return settings
+
+
+def with_protections_of_play(settings: WindowSettings, variables: Variables, names: Collection[str]) -> WindowSettings:
+    """Return the settings that a role's review pins. Apply must not drop those in ``names``, which the play sets."""
+    pinned = WindowSettings(dict(settings.values), dict(settings.problems))
+    for name in filter(names.__contains__, _OF_GUARD):
+        _add(pinned, name, _host_value, name, variables, True)
+    return pinned
 
 
 def batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[int | str]:

@@ -19,6 +19,7 @@ from urllib.parse import quote
 from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
+from ..judge.verdict import Ruling, Verdict
 from .host_changes import HostChanges
 
 _FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
@@ -63,6 +64,13 @@ class ReviewStore:
     replaced_plans: list[str] = field(default_factory=list)
     #: The floating IPs that move between hosts, by the verdict of apply about all of them.
     taken_over: list[str] = field(default_factory=list)
+    #: The hosts of apply, if their batches do not follow the inventory.
+    order: list[str] = field(default_factory=list)
+    #: What real connections leave out: ``accepted`` and ``moving`` of a ``TrialSet``.
+    accepted_breaks: list[list[str]] = field(default_factory=list)
+    moving: list[str] = field(default_factory=list)
+    #: The hosts of each guarded run of the role, by its id.
+    role_runs: dict[str, list[str]] = field(default_factory=dict)
 
     @classmethod
     def read(cls) -> ReviewStore:
@@ -83,6 +91,14 @@ class ReviewStore:
             write_private(str(_folder() / _INDEX), json.dumps(asdict(store)).encode())
         finally:
             os.close(lock)
+
+    def note_exemptions(self, verdict: Verdict) -> None:
+        """Note the connections that may fail after a write, by its verdict."""
+        for harm in verdict.harms:
+            if harm.broken and harm.ruling == Ruling.ACCEPTED and harm.broken.connections not in self.accepted_breaks:
+                self.accepted_breaks.append(harm.broken.connections)
+        moving = {floating.address for floating in verdict.floating_ips if floating.left and floating.after}
+        self.moving = sorted(moving.union(self.moving))
 
     def use(self, name: str) -> ReviewedUse | None:
         """Return a use; None if it has no record yet."""
@@ -148,7 +164,7 @@ def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
 def begin_review(review: str) -> None:
     """Forget what an earlier run of the same playbook has found. One command can have several."""
     with ReviewStore.locked() as store:
-        store.taken_over = []
+        store.taken_over, store.order, store.accepted_breaks, store.moving = [], [], [], []
         shutil.rmtree(_folder() / review, ignore_errors=True)
 
 

@@ -66,6 +66,8 @@ def _guard(value: _Value) -> Iterator[str]:
 
 
 def _probes(value: _Value) -> Iterator[str]:
+    if value("node_probe_expectations"):
+        yield "the connections of node_expect, before and after the write"
     yield from (step["text"] for step in value("nodenet_probes"))
     if file := value("nodenet_probe_tasks"):
         yield f"the tasks in {_short_path(file['name'])}"

@@ -36,17 +36,16 @@ from ...common.written import written_modules
 from ..look.clearance import forget_handled_refusal, stop_if_refused, take_refusal
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.node_plan import NodePlan, check_node, plain
-from ..pin.pins import pins_of
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_record, read_records
-from .plan import cluster_note, pin_problem, remove_last_review
+from ..write.trials.batch import begin_batch
+from .guarded import needs_guard
+from .plan import cluster_note, pin_problem, pins_of_role, remove_last_review
 from .playbook_uses import later_hosts, role_uses
-from .steps import RoleSteps
+from .steps import RoleSteps, strategy_out_of_step
 from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
 from .uses import RecordedUse, joined_record, review_uses
 
-#: The strategies that finish a task on all hosts of a batch before they start the next.
-_IN_STEP = ("linear", "debug", "mitogen_linear")
 _LEFT = "an earlier task has failed, see above"
 
 
@@ -103,7 +102,7 @@ class HostReview:
         changing = [name for name in role.names()
                     if name not in record.results or record.results[name].result.get("changed")]
         if has_modules and not role.is_removal:
-            warn_about_window_variables(role.variables, bool(changing), role.is_plan_given)
+            warn_about_window_variables(role.variables, bool(changing), role.is_plan_given, role.is_guarded)
         if self._is_check:
             return role.with_ansible_fields({"is_check": True})
         changes_under_gate = role.needs_verdict and bool(changing)
@@ -139,6 +138,8 @@ class HostReview:
         try:
             if not record.error and (plan := self._plan(role)):
                 found = self._use_record(role, plan)
+                if role.is_guarded and not self._is_check:
+                    record.needs_guard = needs_guard(role, found)
         except (AnsibleError, *INPUT_ERRORS) as error:
             record.error = str(getattr(error, "message", error))
             raise
@@ -193,11 +194,7 @@ class HostReview:
         """Return the changes, with their effects together with those that earlier roles have found on the host."""
         earlier, sent = self._earlier_record(role), plain(role.sent)
         others = {name: module for name, module in earlier.by_module.items() if name not in plan.results}
-        pins, cluster = {}, ""
-        if role.report_folder:
-            options = {name: role.options(name) for name in plan.results}
-            pins = plain(pins_of(role.window.settings, options, *plan, is_later_part=bool(others)))
-            cluster = cluster_note(role)
+        pins, cluster = (pins_of_role(role, plan, bool(others)), cluster_note(role)) if role.report_folder else ({}, "")
         if others:
             role.sent, self._record.outlook = {**earlier.sent, **role.sent}, None
             results = {name: plan.results.get(name) or _for_outlook(others[name])
@@ -226,7 +223,7 @@ class HostReview:
                 else:
                     self._judge_writes(store, use, records)
                 statistics = statistics_of(store)
-        return {"refusal": take_refusal(self._host), **statistics}
+        return {"refusal": take_refusal(self._host), "needs_guard": self._record.needs_guard, **statistics}
 
     def refuse(self) -> dict[str, Any]:
         """Fail on a host whose summary has a refusal."""
@@ -247,6 +244,8 @@ class HostReview:
             show_review(store, review)
         if review.is_refused:
             return
+        store.note_exemptions(review.fleet.verdict)
+        begin_batch()
         for record in records:
             if record.host not in review.fleet.failed:
                 record.approved = record.judged
@@ -265,8 +264,7 @@ class HostReview:
 
     def _reason_for_parts(self) -> str:
         """Return why other hosts may reach the role only after this one has left it; an empty text if none can."""
-        strategy = str(self._play.strategy).rpartition(".")[2]
-        if strategy not in _IN_STEP:
+        if strategy := strategy_out_of_step(self._play):
             return f"the strategy {strategy}"
         return "serial" if len(self._hosts("ansible_play_batch")) < len(self._hosts("ansible_play_hosts")) else ""
 

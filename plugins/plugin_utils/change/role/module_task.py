@@ -20,6 +20,7 @@ from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import needs_stored
 from ..records.store import marker_of
 from ..write.runs import end_failed_attempt
+from .guarded import forbid_changes
 from .host_tasks import warn_about_partial_review
 from .steps import RoleSteps
 
@@ -42,6 +43,11 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         return variables.with_values({STORED_BEFORE: role.find_stored(role.demands())})
 
     def run_module(options: Options) -> dict[str, Any]:
+        if module in record.written:
+            end_failed_attempt(variables)
+            return record.written[module]
+        if role.is_guarded and not is_check:
+            forbid_changes(role, module, options)
         if record.stage == ReviewStage.NONE and not is_check and role.needs_verdict:
             warn_about_partial_review(role.name, host, '--start-at-task, or tags that skip "Look at the node"')
         result = role.run_for_task(module, options, role.demands())

@@ -20,9 +20,15 @@ from ...common.cluster.reduce import ReducedFile
 from ...common.cluster.snapshot import SnapshotFolder
 from ...common.node.rule_request import reduced_cluster
 from ...common.report.values import first_of
+from ...common.runtime.private_names import task_of
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
+from ...common.variables.variable_origin import variables_of_play
+from ..look.node_plan import NodePlan, plain
+from ..pin.pins import pins_of
 from ..pin.window import less_protection
+from ..pin.window_settings import with_protections_of_play
+from ..records.host_changes import Pins
 from ..records.store import ReviewStore, file_name
 from ..report.write import write_review
 from .playbook_uses import role_uses
@@ -103,3 +109,13 @@ def _shared_snapshot(clusters: Collection[str], folder: Path) -> dict[str, Any]:
     write_pod_names(beside_snapshot(snapshot.path), reduced.pod_names, snapshot.sha256)
     return {"sha256": snapshot.sha256, "path": snapshot.path,
             "source": files if isinstance(files, str) else ", ".join(map(str, files))}
+
+
+def pins_of_role(role: RoleSteps, plan: NodePlan, is_later_part: bool) -> Pins:
+    """Return what the review of a role pins for a host. ``is_later_part``: see ``pins_of``."""
+    task = task_of(role.action)
+    # These two say only where a review is.
+    names = [name for name in variables_of_play(role.variables, task) if name not in ("nodenet_dir", "nodenet_plan")]
+    settings = with_protections_of_play(role.window.settings, role.variables, names)
+    pins = pins_of(settings, {name: role.options(name) for name in plan.results}, *plan, is_later_part=is_later_part)
+    return dict(plain({**pins, "play": {"variables": names, "serial": task.get_play().serial}}))

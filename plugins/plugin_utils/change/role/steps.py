@@ -14,16 +14,24 @@ from ...common.runtime.inner_action import module_defaults
 from ...common.runtime.private_names import inherited_tags, task_of
 from ...common.variables.resolver import resolve
 from ...common.variables.role_defaults import ROLE_DEFAULTS
-from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, Variables, is_switched_on
+from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on
 from ...common.variables.variable_origin import is_set_beside_inventory
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import steps_of_node
 from ..look.modules import Demands, NodeModules
 from ..pin.window import Window
-from ..pin.window_settings import role_settings
+from ..pin.window_settings import TRIES, role_settings
 from ..records.store import ReviewStore
 
 _GROUP = "group/metal.nodenet.nodenet"
+#: The strategies that finish a task on all hosts of a batch before they start the next.
+_IN_STEP = ("linear", "debug", "mitogen_linear")
+
+
+def strategy_out_of_step(play: Any) -> str:
+    """Return the strategy of a play if hosts can overtake each other with it; otherwise an empty text."""
+    strategy = str(play.strategy).rpartition(".")[2]
+    return "" if strategy in _IN_STEP else strategy
 
 
 class RoleSteps(NodeModules):
@@ -56,6 +64,16 @@ class RoleSteps(NodeModules):
         return not (is_check and ReviewStore.read().saves(Path(plan).expanduser().resolve()))
 
     @cached_property
+    def is_guarded(self) -> bool:
+        """Whether rules may change only under a guard, with real connections. A removal is meant to end these."""
+        return not self.is_removal and bool(resolve(self.variables, TRIES))
+
+    @property
+    def needs_verdict(self) -> bool:
+        """Whether the variables ask for a verdict. A guarded write follows one."""
+        return super().needs_verdict or self.is_guarded
+
+    @cached_property
     def is_plan_given(self) -> bool:
         """Whether anything but the inventory sets ``nodenet_plan``."""
         return is_set_beside_inventory("nodenet_plan", self.variables, self._task)
@@ -78,6 +96,13 @@ class RoleSteps(NodeModules):
         is_reviewed = bool(self._task.check_mode) and self.record.stage == ReviewStage.OPEN
         return Demands(is_judged_later=is_look or is_reviewed, is_pinned=self.is_pinned,
                        review=is_reviewed and self.window.separates_endpoints)
+
+    def result_without_write(self, module: str, options: Options) -> dict[str, Any] | None:
+        """Return the result of a module in check mode; None if its task has its final result already."""
+        known = self.record.results.get(module)
+        if known and known.answers(options.values, is_check=False):
+            return None
+        return self._steps.result(module, options, is_check=True).result
 
     def names(self) -> list[str]:
         """Return the modules that the look has expected."""

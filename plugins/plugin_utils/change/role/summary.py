@@ -18,6 +18,7 @@ import ansible.constants as C
 from ansible import context
 from ansible.utils.display import Display
 
+from ...common.report import output
 from ...common.report.output import show_report
 from ...common.runtime.running_playbook import RunState
 from ...common.written import take_stranded_addresses, written_modules, written_so_far
@@ -27,6 +28,7 @@ from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, rea
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
+from ..write.armed_guards import take_descriptions
 from .plan import save_review
 from .uses import RecordedUse, UseReview, review_uses
 
@@ -151,6 +153,8 @@ def finish_command() -> None:
     """
     try:
         is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
+        if not output.printed_at_end and ReviewStore.read().role_runs and (guards := take_descriptions()):
+            show_report(guards)
         if stranded := take_stranded_addresses():
             show_report(stranded, red=stranded)
     except BaseException:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from ....module_utils.reconcile.result import LOCKOUTS
@@ -26,6 +26,8 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
     if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses or locks_out):
         record = plan.record(modules.host, modules.gate, window.shown_losses(modules.host))
         verdict = judge_alone(record, modules.variables.get("ansible_play_hosts_all"))
+        with ReviewStore.locked() as store:
+            store.note_exemptions(verdict)
         if verdict.refused:
             failure = refused_task(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
     if not failure:
@@ -42,3 +44,12 @@ def judge_alone(record: HostChanges, hosts: Iterable[str]) -> Verdict:
     others = {name: other.joint.paths for name, other in read_records(OF_APPLY, hosts).items() if other.joint.paths}
     others.pop(host, None)
     return judge({host: evidence}, taken_over=taken_over, other_paths=others)
+
+
+def canary_first(hosts: Sequence[str], records: Iterable[HostChanges]) -> list[str]:
+    """Return the hosts with those first whose rules change, by these records; none if that is their order already."""
+    # With current endpoints, moved pods change each node. The edit under review may concern only some.
+    ranks = {record.host: 0 if any(module.review.get("changes", True) for module in changing) else 1
+             for record in records if (changing := [module for module in record.modules if module.plan_sha256])}
+    ordered = sorted(hosts, key=lambda host: ranks.get(host, 2))
+    return [] if ordered == list(hosts) else ordered

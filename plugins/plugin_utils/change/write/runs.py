@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Names the runs of apply, and selects the one that the playbook rollback undoes.
+"""Names the guarded runs, and selects the one that the playbook rollback undoes.
 
 The nodes know only the runs that have armed a guard. The controller notes the other failures as *failed attempts*, so
 that a rollback which answers one of them does not undo the good run before it.
@@ -32,6 +32,7 @@ from ...common.files import write_private
 from ...common.report.host_ranges import compact_hosts
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
+from ..records.store import ReviewStore
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"
@@ -134,8 +135,10 @@ def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]])
         return result
     finally:
         if (result.get("failed") or result.get("refusal")) and not variables.raw.get("ansible_check_mode"):
+            # A rollback must undo the batches that a guarded run has confirmed, so the attempt begins with that run.
+            began = max(map(_time_in, ReviewStore.read().role_runs), default=time.time())
             note_attempt(attempts_directory(variables, may_create_default=False),
-                         [str(variables.raw["inventory_hostname"])], FailedAttempt("role", time.time()))
+                         [str(variables.raw["inventory_hostname"])], FailedAttempt("role", began))
 
 
 def end_failed_attempt(variables: Variables) -> None:

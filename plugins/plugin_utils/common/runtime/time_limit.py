@@ -61,6 +61,12 @@ def limit_connection(action: Any, variables: Variables) -> None:
         setattr(connection, name, partial(limit.call, partial(getattr(type(connection), name), connection)))
 
 
+def limit_guarded_role(action: Any, variables: Variables) -> None:
+    """Give a task of the role's guarded write the limit that a callback plugin gives those of apply."""
+    if variables.raw.get("fleet_applying") and "fleet_hosts" not in variables.raw:
+        limit_connection(action, variables)
+
+
 def require_limit(action: Any, variables: Variables) -> None:
     """Raise ``AnsibleActionFail`` if a task of our plays has not got its limit from the callback plugin."""
     if "fleet_hosts" in variables.raw and not all(name in vars(action._connection) for name in _METHODS):

@@ -10,7 +10,10 @@ from typing import Any
 from ansible.vars.manager import VariableManager
 
 from ..runtime.private_names import inventory_of
+from .blank_variables import is_role_default
+from .role_defaults import HOST_DEFAULTS, ROLE_DEFAULTS
 from .settings import Variables
+from .unknown_variables import is_public
 
 
 def is_set_beside_inventory(name: str, variables: Variables, task: Any) -> bool:
@@ -21,7 +24,21 @@ def is_set_beside_inventory(name: str, variables: Variables, task: Any) -> bool:
     # Without a host, Ansible leaves out the inventory.
     if name in manager.get_vars(play=task.get_play(), task=task):
         return True
-    # A new manager lacks what set_fact and include_vars have set. Ansible parses each file of the inventory once.
-    host = inventory_of(manager).get_host(variables.raw["inventory_hostname"])
-    of_inventory = VariableManager(task.get_loader(), inventory_of(manager)).get_vars(host=host)
+    of_inventory = _of_inventory(variables, task)
     return name not in of_inventory or of_inventory[name] is not variables.raw[name]
+
+
+def variables_of_play(variables: Variables, task: Any) -> list[str]:
+    """Return our variables that the play, its files, a role or an earlier task sets. Our playbooks do not get them."""
+    of_inventory = _of_inventory(variables, task)
+    defaults = {**HOST_DEFAULTS, **ROLE_DEFAULTS}
+    return sorted(str(name) for name, value in variables.raw.items()
+                  if is_public(str(name)) and name not in variables.extra and not is_role_default(name, value)
+                  and value is not of_inventory.get(name, defaults.get(name)))
+
+
+def _of_inventory(variables: Variables, task: Any) -> Any:
+    """A new manager lacks what set_fact and include_vars have set. Ansible parses each file of the inventory once."""
+    inventory = inventory_of(task.get_variable_manager())
+    host = inventory.get_host(variables.raw["inventory_hostname"])
+    return VariableManager(task.get_loader(), inventory).get_vars(host=host)

@@ -37,9 +37,10 @@ _OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "co
 #: These playbooks check all their hosts at the start. In an audit, a mistake on one host hides no other result.
 _CHECK_ALL_HOSTS = ("plan", "prepare", "remove", "ipvs_cleanup", "follow")
 _REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
-_OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on", "node_expect"]
-_ONLY_OF_PLAYBOOKS = ("nodenet_strict", "nodenet_probes", "nodenet_probe_tasks", "nodenet_commit_confirm",
-                      "nodenet_serial", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
+_OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on", "node_expect", "node_probe_expectations"]
+#: The role ``node`` has these protections only with ``node_probe_expectations``.
+OF_GUARDED_WRITES = ("nodenet_strict", "nodenet_probes", "nodenet_probe_tasks", "nodenet_commit_confirm")
+_ONLY_OF_PLAYBOOKS = ("nodenet_serial", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
                       "nodenet_node_networks", "nodenet_planned_input")
 #: They select the steps, and null would count as false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
@@ -89,13 +90,15 @@ def _warn_about_fail_on(variables: Variables) -> None:
         Display().warning(f"nodenet_fail_on: {CHANGES} fails only metal.nodenet.plan, and has no effect on this run")
 
 
-def warn_about_window_variables(variables: Variables, has_changes: bool, is_plan_given: bool) -> None:
+def warn_about_window_variables(variables: Variables, has_changes: bool, is_plan_given: bool, is_guarded: bool) -> None:
     """Warn about protections that a role lacks. Those of the inventory are named only if the role changes a node."""
-    names = [name for name in _ONLY_OF_PLAYBOOKS if variables.raw.get(name) not in (None, False, "", [])
+    lacking = _ONLY_OF_PLAYBOOKS if is_guarded else (*OF_GUARDED_WRITES, *_ONLY_OF_PLAYBOOKS)
+    names = [name for name in lacking if variables.raw.get(name) not in (None, False, "", [])
              and (has_changes or name in variables.extra)]
     if names:
+        in_role = ". Or set node_probe_expectations: true" if {*names} <= {*OF_GUARDED_WRITES} else ""
         Display().warning(f"{', '.join(names)}: the role does not have this protection. To get it, write with "
-                          "metal.nodenet.apply")
+                          f"metal.nodenet.apply, which reads the inventory, but no variables of your play{in_role}")
     if has_changes and variables.raw.get("nodenet_plan") and not is_plan_given:
         Display().warning("nodenet_plan in the inventory pins only metal.nodenet.apply. To pin the role, pass it with "
                           "-e, or set it in the play")

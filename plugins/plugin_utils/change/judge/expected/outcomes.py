@@ -57,6 +57,11 @@ class ExpectationResult(NamedTuple):
     #: Whether it was not traced to its end.
     is_partial: bool = False
 
+    @property
+    def connections(self) -> list[str]:
+        """Text and label of what an acceptance covers. An empty label stands for all."""
+        return [self.text, "" if self.scope == _ARRIVING else self.label]
+
 
 class _Fleet:
     """The answers of all hosts."""

@@ -1,0 +1,87 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Chooses the pods and addresses of a node in which the real connections of an expectation begin."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from contextlib import ExitStack
+from functools import cached_property
+
+from ...netfilter.kernel.interfaces import local_addresses
+from ...netfilter.model import FAMILIES
+from ...node_state.parts.network import NETWORK
+from ...node_state.state import NodeState
+from ...sender.attempts import family_in
+from ...sender.limits import NetworkAddresses, is_forbidden
+from ...sender.pods import Source, find_pods
+from ...trace.compare.surroundings import Surroundings
+from ...trace.model.ranges import intersect
+from ...trace.model.routing import Routing
+from ...trace.model.values import network_ranges
+from ..expectation import NODES, OUTSIDE, PODS
+from .records import EntryTargets, TrialSet
+
+#: So many pods of a pool are tried until one works, because a network policy or a sidecar can stop a pod.
+_MOST_CANDIDATES = 3
+_EVERYWHERE = ("0.0.0.0/0", "::/0")
+
+
+class NodeClients:
+    """The clients on this node. Methods raise ``NetfilterError``."""
+
+    def __init__(self, node: NodeState, order: TrialSet, cleanup: ExitStack) -> None:
+        """``cleanup`` closes the namespaces of the pods."""
+        self._node, self._order, self._cleanup = node, order, cleanup
+
+    def choices(self, entry: EntryTargets, family: str) -> list[list[Source]]:
+        """Return the candidates for each trial of a target. An empty list of them stands for a missing pod."""
+        source, is_here = entry.expectation.source, entry.source_node == self._order.node
+        if not entry.is_own or source == OUTSIDE:
+            return []
+        if source == PODS:
+            return self._by_pool(self._pods, family) or [[]]
+        if not entry.sources:
+            return [[Source("")]] if source == NODES or is_here else []
+        choices = self._with_addresses(entry.sources, family)
+        return choices or ([[]] if is_here and family in map(family_in, entry.sources) else [])
+
+    def _with_addresses(self, sources: Sequence[str], family: str) -> list[list[Source]]:
+        named = NetworkAddresses(sources)
+        own = [[Source(address)] for address in local_addresses()
+               if address in named and family_in(address) == family and not is_forbidden(address)]
+        return [*self._by_pool([pod for pod in self._pods if pod.address in named], family), *own[:1]]
+
+    def _by_pool(self, pods: Iterable[Source], family: str) -> list[list[Source]]:
+        groups = defaultdict(list)
+        for pod in pods:
+            if family_in(pod.address) == family:
+                groups[tuple(pod.address in pool for pool in self._pools)].append(pod)
+        return [group[:_MOST_CANDIDATES] for group in groups.values()]
+
+    @cached_property
+    def _pools(self) -> list[NetworkAddresses]:
+        return [NetworkAddresses([pool]) for pool in self._order.pools]
+
+    @cached_property
+    def _pods(self) -> list[Source]:
+        """The pods, without other containers and virtual machines that have a link to the node."""
+        network = self._node.read(NETWORK)
+        known = NetworkAddresses([*self._order.pools, *self._order.pod_networks])
+        routed = {family: Surroundings.of(network, family).own_pods for family in FAMILIES}
+        routing = {family: Routing(network, family) for family in FAMILIES}
+        uplinks = {name for routes in network.routes.values() for route in routes if route.network in _EVERYWHERE
+                   for name in route.interfaces}
+
+        def is_pod(address: str) -> bool:
+            ranges, family = network_ranges(address), family_in(address)
+            if intersect(ranges, routed[family]):
+                return True
+            if address not in known or is_forbidden(address):
+                return False
+            route = routing[family].route_to(ranges)
+            return bool(route.interfaces) and not route.gateway and uplinks.isdisjoint(route.interfaces)
+
+        return [pod for pod in find_pods(_EVERYWHERE, self._cleanup) if is_pod(pod.address)]

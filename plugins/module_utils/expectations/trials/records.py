@@ -1,0 +1,151 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What nodes and controller exchange about the real connections of a write.
+
+A *trial* is the connections from one client to one target. It is repeated in each ``TrialPhase``.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ...sender.attempts import DNS, UDP, Connection
+from ...text_enum import TextEnum
+from ..expectation import Expectation
+
+#: Standard deviations by which more connections must fail, if some have kept failing before the write.
+_SIGNIFICANT = 3.3
+
+
+class TrialPhase(TextEnum):
+    """When connections are opened. The values are fields of ``ExpectedTrial``."""
+
+    BEFORE = "before"
+    AFTER = "after"
+    #: After a rollback.
+    AGAIN = "again"
+
+
+class TrialTarget(NamedTuple):
+    """A destination that an expectation names."""
+
+    #: ``ExpectedConnection.label``.
+    label: str
+    address: str
+    port: int
+    protocol: str
+    #: Among how many a connection chooses at random.
+    endpoints: int = 1
+    is_sensitive: bool = False
+    is_frontend: bool = False
+    #: Whether the connections of other hosts can pass the node that has found this target.
+    passes_here: bool = True
+    #: Address and port with the old rules, if the run changes them.
+    old_address: str = ""
+    old_port: int = 0
+
+    def connection(self, source: str, phase: str = TrialPhase.AFTER) -> Connection:
+        """Return what the sender opens."""
+        is_old = self.old_address and phase != TrialPhase.AFTER
+        address, port = (self.old_address, self.old_port) if is_old else (self.address, self.port)
+        return Connection(source, address, port, DNS if (self.protocol, port) == (UDP, 53) else self.protocol)
+
+
+class EntryTargets(NamedTuple):
+    """An expectation with addresses in place of names."""
+
+    expectation: Expectation
+    #: Whether the host has this entry, and its key ``via`` selects the host.
+    is_own: bool = True
+    targets: Sequence[TrialTarget] = ()
+    #: Why other connections of the entry are not tried.
+    gaps: Sequence[str] = ()
+    #: The addresses or networks that ``from`` names, and their Node if it is known.
+    sources: Sequence[str] = ()
+    source_node: str = ""
+    #: The pods behind a Service's name, on a followed node. They can end while the write is guarded.
+    pods: Sequence[str] = ()
+
+
+class Tally(NamedTuple):
+    """The connections of a trial in one phase."""
+
+    worked: int = 0
+    failed: int = 0
+    #: Whether some have failed in each round.
+    keeps_failing: bool = False
+    #: What a failed one did, such as "timed out".
+    error: str = ""
+    #: Why the numbers prove nothing.
+    gap: str = ""
+    #: Whether that is a fault of the sender, or the time limit.
+    is_unfinished: bool = False
+
+    @property
+    def failed_share(self) -> float:
+        """From 0 to 1."""
+        return self.failed / max(1, self.worked + self.failed)
+
+
+class ExpectedTrial(NamedTuple):
+    """One client and one target of an expectation."""
+
+    #: ``Expectation.text``.
+    entry: str
+    target: TrialTarget
+    #: Empty for the address that the sender's routes select.
+    source: str = ""
+    #: The inode of the pod's network namespace; 0 for the sender itself. A later pod can get the same address.
+    namespace: int = 0
+    has_client: bool = True
+    before: Tally = Tally()
+    after: Tally | None = None
+    again: Tally | None = None
+
+    @property
+    def has_worked(self) -> bool:
+        """Whether the write has something to break."""
+        return bool(self.before.worked) and not self.before.gap
+
+    @property
+    def is_broken(self) -> bool:
+        """Whether the write must be undone."""
+        return self.has_worked and self.after is not None and self.is_worse(self.after)
+
+    def fails(self, tally: Tally) -> bool:
+        """Return whether a dead endpoint, or worse, explains the failures. Lost packets cause far fewer."""
+        return not tally.gap and tally.keeps_failing and tally.failed_share >= 1 / (3 * self.target.endpoints)
+
+    def is_worse(self, later: Tally) -> bool:
+        """Return whether connections keep failing, and more of them than before the write."""
+        old = self.before
+        if not self.fails(later):
+            return False
+        if not self.fails(old) or not later.worked:
+            return True
+        old_count, new_count = old.worked + old.failed, later.worked + later.failed
+        share = (old.failed + later.failed) / (old_count + new_count)
+        deviation = math.sqrt(share * (1 - share) * (1 / old_count + 1 / new_count))
+        return later.failed_share - old.failed_share > _SIGNIFICANT * deviation
+
+
+class TrialSet(NamedTuple):
+    """The trials of one sender. It gets this record, and returns it with the results of a phase."""
+
+    #: The time limit of a phase.
+    seconds: float
+    entries: Sequence[EntryTargets] = ()
+    trials: Sequence[ExpectedTrial] = ()
+    #: The pods of each pool get trials of their own. ``pod_networks`` are further places in which pods can be.
+    pools: Sequence[str] = ()
+    pod_networks: Sequence[str] = ()
+    #: The sender's Node, and some others that have pods.
+    node: str = ""
+    peers: Sequence[str] = ()
+    #: Entry and label of each break that is accepted. An empty label stands for all.
+    accepted: Sequence[Sequence[str]] = ()
+    #: The floating IPs that move to another node.
+    moving: Sequence[str] = ()

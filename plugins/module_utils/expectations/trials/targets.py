@@ -1,0 +1,182 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides where the real connections of expectations go. Only what an entry names becomes a target."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+
+from ...node_state.parts.network import NETWORK
+from ...node_state.state import NodeState
+from ...sender.attempts import TCP, UDP
+from ...sender.limits import SENSITIVE_PORTS, NetworkAddresses, is_forbidden
+from ..connections import ConnectionFinder, ExpectedConnection, Unresolved
+from ..expectation import NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
+from ..layout import ClusterLayout, RunObjects, of_family
+from ..results import ExpectationRequest, RequestedEntry
+from ..viewpoint import viewpoint_of
+from .records import EntryTargets, TrialSet, TrialTarget
+
+#: Of all nodes, or all pods of a headless Service, a node tries so many: its own, then those of the next nodes by name.
+_MOST_ADDRESSES = 4
+_MOST_PEERS = 8
+
+
+class TargetFinder:
+    """The targets that one node must try, or have others try, when its rules change."""
+
+    def __init__(self, node: NodeState, request: ExpectationRequest, objects: RunObjects, order: TrialSet) -> None:
+        """``order``: what only the controller knows."""
+        self._request, self._order, self._is_followed = request, order, objects.is_followed
+        self._layout = ClusterLayout(objects.after, request.pods)
+        self._node = request.node_among(self._layout.nodes, node.hostname())
+        self._view = viewpoint_of(node.read(NETWORK), self._layout, self._node, request)
+        self._new = self._old = ConnectionFinder(self._layout, self._view)
+        if objects.before is not None:
+            self._old = ConnectionFinder(ClusterLayout(objects.before, request.pods), self._view)
+
+    def completed_order(self) -> TrialSet:
+        """Return the order with its entries, and with what the objects say about pods."""
+        layout, order = self._layout, self._order
+        pools, networks = sorted({*order.pools, *layout.pools}), [*order.pod_networks, *layout.wide_pod_networks]
+        peers = sorted({*layout.node_by_pod.values()} - {self._node}, key=self._distance)[:_MOST_PEERS]
+        known = NetworkAddresses([*pools, *networks])
+        networks += [pod for pod, node in layout.node_by_pod.items()
+                     if node in (self._node, *peers) and pod not in known]
+        return order._replace(entries=list(map(self._entry, self._request.all_entries)), node=self._node, peers=peers,
+                              pools=pools, pod_networks=networks)
+
+    def _distance(self, node: str) -> tuple[bool, str]:
+        return node < self._node, node
+
+    def _entry(self, requested: RequestedEntry) -> EntryTargets:
+        expectation = requested.expectation
+        entry = EntryTargets(expectation, requested.is_selected)
+        if reason := _why_unsendable(expectation):
+            return entry._replace(gaps=[reason])
+        try:
+            entry = self._with_sources(entry)
+            connections = self._new.destinations(expectation, expectation.source == OUTSIDE)
+        except Unresolved as error:
+            return entry._replace(gaps=[str(error)])
+        old: list[ExpectedConnection] = []
+        with suppress(Unresolved):
+            old = self._old.destinations(expectation, expectation.source == OUTSIDE)
+        targets: list[TrialTarget] = []
+        gaps = list(entry.gaps)
+        for connection in self._sample(connections):
+            earlier = _counterpart(connection, old)
+            if gap := self._why_left_out(expectation, connection, earlier):
+                gaps.append(gap)
+            elif expectation.source == OUTSIDE:
+                targets += self._from_outside(requested, connection, earlier)
+            else:
+                targets.append(self._target(connection, earlier))
+        pods = {pod for connection in connections for pod in _receivers(connection)} if self._is_followed else ()
+        return entry._replace(targets=targets, gaps=list(dict.fromkeys(gaps)), pods=sorted(pods))
+
+    def _with_sources(self, entry: EntryTargets) -> EntryTargets:
+        source = entry.expectation.source
+        if source in (PODS, NODES, OUTSIDE):
+            return entry
+        if "/" not in source and not as_address(source):
+            return entry._replace(source_node=source)
+        sources = [source] if as_network(source) else self._new.addresses_of(source)
+        entry = entry._replace(sources=sources, source_node=self._new.node_of(sources[0]))
+        if not entry.source_node and self._new.has_clients_outside(source):
+            return entry._replace(gaps=["the controller cannot use the address of a client outside"])
+        return entry
+
+    def _sample(self, connections: Iterable[ExpectedConnection]) -> Iterator[ExpectedConnection]:
+        by_label = defaultdict(list)
+        for connection in connections:
+            by_label[connection.label].append(connection)
+        for alike in by_label.values():
+            alike.sort(key=lambda connection: self._distance(self._new.node_of(connection.address)))
+            yield from alike[:_MOST_ADDRESSES]
+
+    def _why_left_out(self, expectation: Expectation, new: ExpectedConnection, old: ExpectedConnection) -> str:
+        if new.protocol not in (TCP, UDP):
+            return f"{new.protocol.upper()} is not sent"
+        for address in (new.address, old.address, *(backend.address for backend in (*new.backends, *old.backends))):
+            if is_forbidden(address):
+                return f"{address} is a link-local, loopback, multicast or metadata address"
+        if any(text == expectation.text and label in ("", new.label) for text, label in self._order.accepted):
+            return "its break is accepted"
+        if new.address in self._order.moving:
+            return f"the floating IP {new.address} moves, and may wait for its route"
+        return ""
+
+    def _target(self, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:
+        is_sensitive = any(map(_has_sensitive_port, (new, old)))
+        owner = self._new.node_of(new.address)
+        if new.frontend:
+            passes_here = self._ends_here(new, old) or (owner == self._node and not new.frontend.is_local)
+        else:
+            # An address without an owner can be a floating IP of this node.
+            passes_here = owner == self._node or not (owner or is_sensitive)
+        target = TrialTarget(new.label, new.address, new.port, new.protocol,
+                             max(1, len(_receivers(new)), len(_receivers(old))), is_sensitive, bool(new.frontend),
+                             passes_here)
+        if (old.address, old.port) == (new.address, new.port):
+            return target
+        return target._replace(old_address=old.address, old_port=old.port)
+
+    def _ends_here(self, *connections: ExpectedConnection) -> bool:
+        return any((backend.node or self._new.node_of(backend.address)) == self._node
+                   for connection in connections for backend in connection.backends if backend.is_serving)
+
+    def _from_outside(self, requested: RequestedEntry, new: ExpectedConnection,
+                      old: ExpectedConnection) -> Iterator[TrialTarget]:
+        """Yield the targets of the controller. Only this node is known to have a new frontend after the write."""
+        target, frontend = self._target(new, old), new.frontend
+        elsewhere = target._replace(old_address="", old_port=0)
+        if not (frontend and frontend.kind == NODE_PORT and requested.expectation.target.name):
+            if target.passes_here or not self._new.node_of(new.address):
+                yield elsewhere
+            return
+        if requested.is_selected and target.passes_here:
+            yield target
+        if self._ends_here(new, old) and not frontend.is_local:
+            yield from (elsewhere._replace(address=address) for address in self._next_node(requested, new.family))
+
+    def _next_node(self, requested: RequestedEntry, family: str) -> list[str]:
+        """Return the address of one other node whose node port an entry covers; none if there is no such node."""
+        others = {*(requested.other_hosts if requested.expectation.via else self._layout.nodes)} - {self._node}
+        addresses = [address for node in sorted(others, key=self._distance)
+                     for address in self._layout.node_addresses(node) if not is_forbidden(address)]
+        return of_family(addresses, family)[:1]
+
+
+def _why_unsendable(expectation: Expectation) -> str:
+    target = expectation.target
+    if not expectation.works:
+        return "nothing is sent that must not work"
+    if "/" in target.address or not (target.address or target.node or target.name):
+        return "name an address and a port"
+    return ""
+
+
+def _counterpart(new: ExpectedConnection, old: Sequence[ExpectedConnection]) -> ExpectedConnection:
+    """Return what an entry has used before the run. A Service can get another address or port."""
+    alike = [other for other in old if (other.family, other.protocol) == (new.family, new.protocol)]
+    same = [other for other in alike if (other.address, other.port) == (new.address, new.port)]
+    replaced = [other for other in alike if new.frontend and other.frontend
+                and (other.frontend.kind, other.frontend.port_name) == (new.frontend.kind, new.frontend.port_name)]
+    return [*same, *replaced, new][0]
+
+
+def _receivers(connection: ExpectedConnection) -> list[str]:
+    if not connection.frontend:
+        return [connection.address]
+    return [backend.address for backend in connection.backends if backend.is_serving]
+
+
+def _has_sensitive_port(connection: ExpectedConnection) -> bool:
+    ports = {connection.port, *(backend.port for backend in connection.backends)}
+    if connection.frontend:
+        ports.add(connection.frontend.service_port)
+    return not SENSITIVE_PORTS.isdisjoint(ports)

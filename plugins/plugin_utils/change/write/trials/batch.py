@@ -1,0 +1,99 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps the trials of the running batch between its tasks, and those of earlier batches for the summary."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import shutil
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+from .....module_utils.expectations.trials.records import (
+    TrialSet,
+)
+from .....module_utils.text_enum import TextEnum
+from ....common.files import write_private
+from ....common.report.results import results_folder
+
+_OPEN = "open"
+
+
+class SenderKind(TextEnum):
+    """Who opens connections."""
+
+    #: A host of the batch whose rules change.
+    WRITER = "writer"
+    #: Another host of the run.
+    WITNESS = "witness"
+    CONTROLLER = "controller"
+
+
+class SenderTrials(NamedTuple):
+    """The trials of one sender in one batch."""
+
+    kind: SenderKind
+    #: Empty for the controller.
+    host: str
+    order: TrialSet
+    #: The phases that it has finished.
+    phases: Sequence[str] = ()
+    #: Why it could not run the next one.
+    error: str = ""
+    #: For a writer: the argument with which it finds its targets, and whether a strict window has no other probe.
+    request: Mapping[str, Any] = {}
+    is_only_probe: bool = False
+    #: The names of its source pods by address.
+    pod_names: Mapping[str, str] = {}
+
+    @property
+    def name(self) -> str:
+        """The sender for people."""
+        return self.host or "the controller"
+
+    def save(self) -> None:
+        """Store it for the running batch."""
+        path = path_of(self.host)
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write_private(str(path), pickle.dumps(self))
+
+
+def path_of(host: str) -> Path:
+    """Return the file of a sender in the running batch."""
+    return _folder() / _OPEN / f"of-{quote(host, safe='')}.trials"
+
+
+def read_sender(host: str) -> SenderTrials:
+    """Return a sender of the running batch. Raises ``OSError``."""
+    return _read(path_of(host))
+
+
+def senders_of_batch() -> list[SenderTrials]:
+    """Return those of the running batch."""
+    return list(map(_read, sorted(_folder().glob(f"{_OPEN}/*.trials"))))
+
+
+def begin_batch() -> None:
+    """Put the senders of the last batch aside."""
+    with suppress(FileNotFoundError):
+        (_folder() / _OPEN).rename(_folder() / str(len(os.listdir(_folder()))))
+
+
+def take_senders() -> list[SenderTrials]:
+    """Return those of all batches, and forget them."""
+    senders = list(map(_read, sorted(_folder().glob("*/*.trials"))))
+    shutil.rmtree(_folder(), ignore_errors=True)
+    return senders
+
+
+def _read(path: Path) -> SenderTrials:
+    return SenderTrials(*pickle.loads(path.read_bytes()))
+
+
+def _folder() -> Path:
+    return results_folder("nodenet-trials")

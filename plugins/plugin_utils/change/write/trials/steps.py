@@ -1,0 +1,204 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps in which the senders of a batch open their connections."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
+
+from .....module_utils.cluster.file import ClusterFileError
+from .....module_utils.cluster.lenient import value_at
+from .....module_utils.expectations.layout import valid_networks
+from .....module_utils.expectations.results import as_json, from_json
+from .....module_utils.expectations.trials.records import (
+    EntryTargets,
+    TrialPhase,
+    TrialSet,
+)
+from .....module_utils.expectations.trials.sending import first_trials, later_trials
+from .....module_utils.felix.address_names import POOLS
+from .....module_utils.sender.pods import Source
+from ....common.cluster.host_nodes import node_candidates
+from ....common.cluster.known_pods import noted_client_names
+from ....common.files import write_private
+from ....common.node.rule_request import reduced_cluster
+from ....common.report.results import UNREACHABLE, error_of
+from ....common.runtime.private_names import remove_sent_files
+from ....common.runtime.python import run_on_node
+from ....common.runtime.templating import evaluate
+from ....common.variables.expect_variables import requested_entry
+from ....common.variables.host_variables import variables_by_host
+from ....common.variables.settings import KUBE_PROXY, Variables
+from ...look.connection import server_of
+from ...look.exported_pods import pool_networks_in
+from ...look.host_steps import with_cached_cluster
+from ...look.modules import NodeModules
+from ...look.node_plan import plain
+from ...look.play_entries import entries_of_host
+from ...pin.window import Window
+from ...records.host_changes import HostChanges
+from ...records.store import ReviewStore
+from .batch import SenderKind, SenderTrials, path_of, read_sender, senders_of_batch
+from .results import failed_writers, why_not_confirmed, why_not_writable, without_ended_pods
+from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
+
+#: The part of the guard's time that each sender gets. Writers send at the same time, and the others one by one.
+_SHARE_OF_GUARD, _LEAST_SECONDS = 1 / 4, 16
+
+
+def try_before(modules: NodeModules, window: Window, record: HostChanges) -> str:
+    """Find and run the trials of a host whose rules will change. Return the error of its node, if there is one."""
+    sent, store = {name: with_cached_cluster(options) for name, options in record.sent.items()}, ReviewStore.read()
+    detect_local = sent.get(KUBE_PROXY, {}).get("detect_local")
+    order = TrialSet(max(_LEAST_SECONDS, window.guard_timeout * _SHARE_OF_GUARD), pools=_pools(record),
+                     pod_networks=valid_networks(value_at(detect_local, "cidrs")), accepted=store.accepted_breaks,
+                     moving=store.moving)
+    sender = SenderTrials(SenderKind.WRITER, str(modules.host), order,
+                          request=plain(modules.expectation_request(sent) or {}),
+                          is_only_probe=window.is_strict and not (window.probes or window.probe_tasks))
+    sender = _run_phase(modules.action, modules.variables, sender, TrialPhase.BEFORE)
+    sender.save()
+    return sender.error
+
+
+def _pools(record: HostChanges) -> list[str]:
+    """Return the pools of the old and the new rules."""
+    outlook = record.joint.outlook
+    written = [*outlook.before.get(POOLS, ()), *outlook.after.get(POOLS, ())] if outlook else []
+    return sorted({*written, *pool_networks_in(record.sent.get("calico_masq", {}).get("pools"))})
+
+
+def choose_senders(action: Any, variables: Variables) -> list[str]:
+    """Give the controller and a few other hosts their orders. Return the hosts, with "" for the controller."""
+    writers = senders_of_batch()
+    orders, request = [writer.order for writer in writers], writers[0].request
+    hosts = {writer.host for writer in writers}
+    others = list(_other_hosts(action, variables, hosts)) if arriving_entries(orders) else []
+    senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
+               for host, order in orders_of_witnesses(orders, others).items()]
+    controller = SenderTrials(SenderKind.CONTROLLER, "", order_of_controller(orders))
+    if server_of(action, variables) is None:
+        controller = controller._replace(error="it runs on the node itself")
+    for sender in (*senders, controller):
+        sender.save()
+    return [sender.host for sender in (controller, *senders) if sender.order.entries and not sender.error]
+
+
+def _other_hosts(action: Any, variables: Variables, writers: Collection[str]) -> Iterator[OtherHost]:
+    remaining, groups = {*variables.get("ansible_play_hosts")} - {*writers}, variables.raw.get("groups", {})
+    if not remaining:
+        return
+    for host, of_host in variables_by_host(variables):
+        if host in remaining:
+            # The tasks of that host report its invalid variables.
+            with suppress(AnsibleError, ValueError, ClusterFileError):
+                names = _node_names(action, of_host)
+                yield OtherHost(plain(host), names, [entry for entry in entries_of_host(of_host)
+                                                     if requested_entry(entry, names, groups).is_selected])
+
+
+def _node_names(action: Any, of_host: Variables) -> list[str]:
+    host, given = str(of_host.raw["inventory_hostname"]), evaluate(of_host.templar, of_host.raw.get("node_name"))
+    names = [host, str(given or host.partition(".")[0])]
+    files = (of_host.raw.get("fleet_snapshot") or {}).get("path") or evaluate(of_host.templar,
+                                                                              of_host.raw.get("node_cluster"))
+    with suppress(AnsibleError, ClusterFileError):
+        if files:
+            names += node_candidates(reduced_cluster(action, of_host.raw, files).path, given, of_host)
+    return names
+
+
+def try_connections(action: Any, variables: Variables, host: str, phase: str) -> str:
+    """Run one phase of a sender, if it is needed. Return the sender's error, if there is one."""
+    sender = read_sender(host)
+    if phase == TrialPhase.AGAIN and not any(trial.is_broken for trial in sender.order.trials):
+        return ""
+    if phase == TrialPhase.AFTER and sender.kind != SenderKind.WRITER and (sender.error or _is_lost()):
+        return ""
+    sender = _run_phase(action, variables, sender, phase)
+    sender.save()
+    return sender.error
+
+
+def _is_lost() -> bool:
+    """Return whether the batch is certain to be undone. Further trials would only prolong the outage."""
+    senders = senders_of_batch()
+    is_broken = any(trial.is_broken for sender in senders for trial in sender.order.trials)
+    return bool(failed_writers(senders)) or (is_broken and not _has_changing_pods(senders))
+
+
+def _has_changing_pods(senders: Sequence[SenderTrials]) -> bool:
+    return any(entry.pods for sender in senders for entry in sender.order.entries)
+
+
+def _run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: str) -> SenderTrials:
+    is_first = phase == TrialPhase.BEFORE
+    if sender.kind == SenderKind.CONTROLLER:
+        order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase)
+    else:
+        request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
+        try:
+            order = _on_node(action, variables, sender.order, phase, request)
+        except AnsibleError as error:
+            return sender._replace(error=plain(error.message))
+    if is_first and (sha256 := value_at(sender.request, "options", "cluster_sha256")):
+        names = noted_client_names(sha256)
+        sender = sender._replace(pod_names={trial.source: names[trial.source] for trial in order.trials
+                                            if trial.source in names})
+    return sender._replace(order=order, phases=[*sender.phases, TrialPhase(phase)])
+
+
+def _controller(_entry: EntryTargets, _family: str) -> list[list[Source]]:
+    return [[Source("")]]
+
+
+def _on_node(action: Any, variables: Variables, order: TrialSet, phase: str,
+             request: Mapping[str, Any] | None) -> TrialSet:
+    """Return the result of ``commands/trials.py``. Raises ``AnsibleError``."""
+    arguments = {"order": as_json(order), "phase": plain(phase), "expectations": request or None}
+    try:
+        result = run_on_node(action, "metal.nodenet.trials", arguments, variables.raw)
+    except AnsibleConnectionFailure as error:
+        raise AnsibleError(f"{UNREACHABLE}: {error.message}") from None
+    finally:
+        remove_sent_files(action)
+    if result.get("failed"):
+        raise AnsibleError(error_of(result))
+    return TrialSet(*from_json(plain(result["order"])))
+
+
+def problem_before_write() -> str:
+    """Return why no host of the batch may write; empty if all may."""
+    return _once_for_batch("write", lambda: why_not_writable(senders_of_batch()))
+
+
+def problem_after_write(action: Any, variables: Variables) -> str:
+    """Return why no host of the batch may be confirmed; empty if all may."""
+    def decide() -> str:
+        senders = senders_of_batch()
+        if why_not_confirmed(senders) and _has_changing_pods(senders):
+            own = read_sender(str(variables.raw["inventory_hostname"]))
+            # Without the follower's present objects, each failure counts.
+            with suppress(AnsibleError):
+                now = _on_node(action, variables, own.order, "", own.request) if _has_changing_pods([own]) else None
+                pods = {entry.expectation.text: entry.pods for entry in now.entries} if now else {}
+                for sender in senders:
+                    without_ended_pods(sender, pods).save()
+        return why_not_confirmed(senders_of_batch())
+
+    return _once_for_batch("confirm", decide)
+
+
+def _once_for_batch(purpose: str, decide: Callable[[], str]) -> str:
+    if not path_of("").exists():
+        return "no other hosts were chosen to try the connections, see the error above"
+    with ReviewStore.locked():
+        path = path_of("").with_name(purpose)
+        if not path.exists():
+            write_private(str(path), decide().encode())
+        return path.read_text(encoding="utf-8")

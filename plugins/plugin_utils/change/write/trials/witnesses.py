@@ -1,0 +1,80 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Chooses who else tries the hosts of a batch: a change can break only what others send to a node."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
+
+from .....module_utils.expectations.expectation import OUTSIDE, Expectation
+from .....module_utils.expectations.trials.records import (
+    EntryTargets,
+    TrialSet,
+    TrialTarget,
+)
+
+#: So many hosts try an entry that begins on each node. Entries with sources of their own can add more hosts.
+_PER_ENTRY, _MOST_WITNESSES = 2, 6
+
+
+class OtherHost(NamedTuple):
+    """A host of the run whose rules this batch does not change."""
+
+    host: str
+    #: What it may be called in the cluster.
+    names: Collection[str]
+    #: Its entries, without those whose key ``via`` leaves it out.
+    entries: Collection[Expectation]
+
+
+def order_of_controller(writers: Sequence[TrialSet]) -> TrialSet:
+    """Return the entries with ``from: outside``. ``writers``: the orders of the batch's hosts."""
+    entries = [entry for order in writers for entry in order.entries if entry.expectation.source == OUTSIDE]
+    return TrialSet(min(order.seconds for order in writers), _joined(entries))
+
+
+def orders_of_witnesses(writers: Sequence[TrialSet], others: Sequence[OtherHost]) -> dict[str, TrialSet]:
+    """Return an order for a few of the other hosts. Those with pods come first."""
+    with_pods = {node for order in writers for node in order.peers}
+    others = sorted(others, key=lambda other: with_pods.isdisjoint(other.names))
+    chosen: dict[str, list[EntryTargets]] = {}
+    for entry in arriving_entries(writers):
+        able = [other.host for other in others if entry.expectation in other.entries
+                and (not entry.source_node or entry.source_node in other.names)]
+        for host in sorted(able, key=lambda host: host not in chosen)[:_PER_ENTRY]:
+            if host in chosen or len(chosen) < _MOST_WITNESSES:
+                chosen.setdefault(host, []).append(entry)
+    shared = _shared_order(writers)
+    return {host: shared._replace(entries=entries, node=max(entry.source_node for entry in entries) or host)
+            for host, entries in chosen.items()}
+
+
+def _shared_order(writers: Sequence[TrialSet]) -> TrialSet:
+    return TrialSet(min(order.seconds for order in writers),
+                    pools=sorted({pool for order in writers for pool in order.pools}),
+                    pod_networks=sorted({network for order in writers for network in order.pod_networks}))
+
+
+def arriving_entries(writers: Sequence[TrialSet]) -> list[EntryTargets]:
+    """Return the entries with the targets whose connections can pass a writer."""
+    # A host that is not written yet does not know the new address of a Service.
+    return _joined(entry._replace(targets=[target._replace(old_address="", old_port=0) for target in entry.targets
+                                           if target.passes_here])
+                   for order in writers for entry in order.entries if entry.expectation.source != OUTSIDE)
+
+
+def _joined(entries: Iterable[EntryTargets]) -> list[EntryTargets]:
+    """Return each entry that has targets once, with each address once."""
+    first: dict[Expectation, EntryTargets] = {}
+    targets: dict[Expectation, dict[object, TrialTarget]] = defaultdict(dict)
+    for entry in entries:
+        first.setdefault(entry.expectation, entry)
+        for target in entry.targets:
+            key = target.address, target.port, target.protocol
+            if target.old_address or key not in targets[entry.expectation]:
+                targets[entry.expectation][key] = target
+    return [first[expectation]._replace(is_own=True, gaps=(), targets=list(own.values()))
+            for expectation, own in targets.items()]

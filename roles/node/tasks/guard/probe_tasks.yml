@@ -1,0 +1,15 @@
+---
+- name: Use the newer Python that the modules have needed
+  ansible.builtin.set_fact:
+    ansible_python_interpreter: "{{ fleet_decision.python }}"
+  when: fleet_decision.python | length > 0
+  tags: [always]
+
+# If a task cannot reach the node, Ansible removes the node from the run, so that it is not confirmed.
+- name: Run the probe tasks of the user
+  ansible.builtin.include_tasks:
+    file: "{{ fleet_decision.probe_tasks | default('') }}"
+    apply:
+      tags: [always]
+  when: not ansible_check_mode
+  tags: [always]

@@ -1,0 +1,142 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Random writes with ``node_probe_expectations``. The packets of the test decide which ones must be undone."""
+
+from __future__ import annotations
+
+import random
+import re
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import replace
+from ipaddress import ip_network
+from itertools import cycle, product
+
+import pytest
+from fuzz.budget import sample_size
+from support.fakes.cluster_api import cluster_api
+from support.harness.agent import Agent
+from support.harness.follower import follower, write_options
+from support.networks.path_network import FAR, INTERNAL, NUMBERS, POD, VERSIONS
+from support.networks.tried_site import CLUSTER_IP, DEAD, NODE_PORT, SPARE, TriedSite, pods, target
+from support.packets.servers import working
+
+pytestmark = [pytest.mark.slow, pytest.mark.seeded]
+
+PODS, NODES = ([f"{kind}{number}" for number in NUMBERS] for kind in ("pod", "node"))
+EXPECT = [{"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}, {"from": "outside", "to": "shop/web"},
+          {"from": "nodes", "to": "shop/db"}, {"from": "shop/pod1", "to": "shop/inner"},
+          *({"from": "pods", "to": target(address, 5432)} for address in FAR.values())]
+#: The same, without any code of the collection.
+CONNECTIONS = {connection for version in VERSIONS for connection in (
+    *product(PODS, [CLUSTER_IP[version].format(10)], [8080]),
+    *(("router", INTERNAL[version].format(number), NODE_PORT) for number in NUMBERS),
+    *product(NODES, [CLUSTER_IP[version].format(11)], [5432]), ("pod1", CLUSTER_IP[version].format(12), 8082),
+    *product(PODS, [FAR[version]], [5432]))}
+
+
+def edit(site, chance, module):
+    """Edit the input of a module. Nothing here knows whether that does harm."""
+    version, options = chance.choice(VERSIONS), site.options[module]
+    address = chance.choice([FAR, SPARE, DEAD])[version]
+    if module == "calico_masq":
+        options["pools"].append({"cidr": str(ip_network(address)), "masquerade": False})
+    elif module == "floating_ip":
+        options["mappings"].append({"external": address, "internal": POD[version].format(1)})
+    elif module == "service_loop_block":
+        options["cidrs"].append(str(ip_network(address)))
+    elif chance.random() < 0.25:
+        options["masquerade_all"] = True
+    else:
+        name, endpoint = chance.choice([("db", SPARE[version]), ("db", DEAD[version]),
+                                        *(("web", POD[version].format(number)) for number in (1, 3))])
+        site.services[name].endpoints = sorted({*site.services[name].endpoints} ^ {endpoint})
+
+
+@pytest.mark.parametrize("seed", range(sample_size(3, 30)))
+def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
+    chance = random.Random(seed)
+    way, kind, batches = map(chance.choice, (["role", "apply"], ["routed", "bridge"], [[1, 2], [3]]))
+    with ExitStack() as stack:
+        site = TriedSite(stack, tmp_path, kind, with_calico=True)
+        assert working(site.hosts, CONNECTIONS) == CONNECTIONS
+        for module in chance.sample(list(site.options), 2):
+            edit(site, chance, module)
+        site.set(EXPECT, nodenet_serial=batches)
+        run = site.run(way, play={"serial": batches})
+        assert working(site.hosts, CONNECTIONS) == CONNECTIONS and not site.has_guards(), run.text
+        written = site.fleet.saves()
+        site.write_unprotected()
+        broken = CONNECTIONS - working(site.hosts, CONNECTIONS)
+        if not broken:
+            assert "6 expectations: 6 work" in run.ok().flat and site.fleet.saves() == written
+        elif "BREAK" in run.failed().text:
+            assert "rolled back" not in run.flat
+        else:
+            assert re.search(r"rolled back node.* (It works|They work) again.* broken by this run", run.flat), run.text
+            assert any(f"{target(*connection[1:])} worked before" in run.flat for connection in broken)
+        print(way, kind, "refused" if "BREAK" in run.text else "undone" if broken else "confirmed")
+
+
+def write_harmlessly(site, number, expect):
+    site.options["kube_nat_chains"]["masquerade_bit"] = 10 + number % 2
+    site.set(expect)
+    run = site.run(("role", "apply")[number % 2], "--limit", "node1,node2", play={"serial": 1}).ok()
+    assert run.changed() and re.search(r"\d works?\b", run.flat), run.text
+
+
+@pytest.mark.timeout(1800)
+def test_lost_packets_undo_no_write(tmp_path):
+    with ExitStack() as stack:
+        site = TriedSite(stack, tmp_path)
+        site.servers.start(site.hosts["router"], FAR[4], 53, socket.SOCK_DGRAM)
+        for name in ("router", *NODES):
+            site.hosts[name].exec("nft", "table netdev loss { chain in { type filter hook ingress device "
+                                  f"{'lan0' if name == 'router' else 'eth0'} priority 0; "
+                                  "numgen random mod 50 0 drop; }; }")
+        for number in range(sample_size(1, 20)):
+            write_harmlessly(site, number, [*EXPECT, {"from": "pods", "to": f"{FAR[4]}:53/udp"}])
+
+
+def replace_pods(site, apis, ended):
+    """Replace a pod of shop/web each second. As without a preStop hook, it ends before the nodes know that."""
+    pod, old = site.hosts["pod2"], None
+    for number in cycle(range(20, 60)):
+        address = f"10.244.2.{number}"
+        pod.ip("addr", "replace", address, "dev", "eth0")
+        site.hosts["node2"].ip("route", "replace", address, "dev", "cali1")
+        new = site.servers.start(pod, address, 8080)
+        if old:
+            site.servers.stop(old)
+        for api in apis:
+            api.put(*replace(site.services["web"], endpoints=[*pods(1), address]).objects("web"))
+        old = new
+        if ended.wait(1):
+            return
+
+
+def follow(stack, site, name):
+    folder = site.fleet.folder / name
+    folder.mkdir()
+    agent = Agent(site.hosts[name], folder)
+    agent.folder = site.fleet.state_dir(name)
+    api = stack.enter_context(cluster_api(agent.node, folder / "pki"))
+    api.replace(site.objects())
+    write_options(agent, folder / "pki")
+    stack.enter_context(follower(agent)).wait_for_update()
+    return api
+
+
+@pytest.mark.timeout(1800)
+def test_pods_that_a_follower_replaces_undo_no_write(tmp_path):
+    with ExitStack() as stack:
+        site, ended = TriedSite(stack, tmp_path), threading.Event()
+        apis = [follow(stack, site, name) for name in NODES[:2]]
+        rollout = stack.enter_context(ThreadPoolExecutor(1)).submit(replace_pods, site, apis, ended)
+        stack.callback(ended.set)
+        for number in range(sample_size(1, 20)):
+            write_harmlessly(site, number, EXPECT[:2])
+        assert not rollout.done(), rollout.exception()

@@ -1,0 +1,136 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a node sends for the expectations, and what it concludes, without a play."""
+
+from __future__ import annotations
+
+import re
+import socket
+from contextlib import ExitStack
+from itertools import product
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import trials
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import (
+    ExpectationRequest,
+    RequestedEntry,
+    as_json,
+    from_json,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials import rounds
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import TrialSet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import (
+    summarise_trials,
+    why_not_confirmed,
+)
+from support.harness.node import node
+from support.harness.waiting import wait_until
+from support.networks.path_network import FAR
+from support.networks.tried_site import SPARE, SiteService, TriedSite, pods
+
+WEB = {"from": "pods", "to": "shop/web", "frontend": "cluster_ip", "family": "ipv4"}
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    monkeypatch.setattr(rounds, "_LASTING", 0)
+    monkeypatch.setattr(rounds, "_ROUND_INTERVAL", 0)
+    with ExitStack() as stack:
+        yield TriedSite(stack, tmp_path)
+
+
+def run_phase(site, order, phase, **arguments):
+    result = site.hosts["node1"].run_module(trials, {"order": as_json(order), "phase": phase, **arguments})
+    assert not result.get("failed"), result
+    return from_json(result["order"])
+
+
+def before(site, *entries, pools=()):
+    path = site.fleet.write("next.json", {"kind": "List", "items": site.objects()})
+    request = ExpectationRequest([RequestedEntry(read_expectation("entry", entry)) for entry in entries], ["node1"])
+    options = {"cluster": str(path), "remote_src": True, "state_dir": str(site.fleet.state_dir("node1"))}
+    return run_phase(site, TrialSet(60, pools=pools), "before",
+                     expectations=request.as_argument("kube_nat_chains", options))
+
+
+def after(site, order):
+    """Return why the write would be undone, and the summary."""
+    senders = [SenderTrials(SenderKind.WRITER, "node1", run_phase(site, order, "after"), ["before", "after"])]
+    return why_not_confirmed(senders), " ".join(summarise_trials(senders))
+
+
+def test_nothing_is_sent_that_no_entry_names_or_that_is_forbidden(site):
+    site.services["local"] = SiteService(20, 80, ["169.254.7.7", *pods(2)])
+    for name, family in product(("pod1", "node1"), ("ipv4", "ipv6")):
+        site.hosts[name].iptables("-I", "OUTPUT", "!", "-p", "58", "-m", "comment", "--comment", "sent", family=family)
+    entries = [{"from": "pods", "to": to} for to in ("outside", "outside:443", "198.18.0.0/24:5432", "127.0.0.1:80",
+                                                     "[fe80::1]:80", f"{FAR[4]}:9/sctp")]
+    problem, summary = after(site, before(site, *entries, {**WEB, "works": False}, {**WEB, "to": "shop/local"},
+                                          {"from": "198.51.100.50", "to": "shop/web"}))
+    assert not problem and summary.startswith("9 expectations: 9 not tried")
+    for name, tool in product(("pod1", "node1"), ("iptables-nft-save", "ip6tables-nft-save")):
+        assert re.search(r"\[0:0\] .* sent", site.hosts[name].exec(tool, "-c"))
+
+
+def test_ssh_and_mysql_get_one_connection_in_each_phase(site):
+    site.services["mysql"] = SiteService(20, 3306, [FAR[4], SPARE[4]])
+    for address, port in ((FAR[4], 3306), (SPARE[4], 3306), (FAR[4], 22)):
+        site.servers.start(site.hosts["router"], address, port)
+    site.write_unprotected()
+    _problem, summary = after(site, before(site, {**WEB, "to": "shop/mysql"}, {"from": "nodes", "to": f"{FAR[4]}:22"}))
+    assert "1 works, 1 tried only in part" in summary
+    wait_until(lambda: site.servers.clients.total() == 4, "the servers have four clients", 5)
+
+
+@pytest.mark.slow
+def test_udp_counts_only_if_it_has_answered(site):
+    for port in (53, 54, 55):
+        site.servers.start(site.hosts["router"], FAR[4], port, socket.SOCK_DGRAM, answers=port != 55)
+    order = before(site, *({"from": "pods", "to": f"{FAR[4]}:{port}/udp"} for port in (53, 54, 55)))
+    site.hosts["router"].iptables("-A", "INPUT", "-p", "udp", "-j", "DROP")
+    _problem, summary = after(site, order)
+    assert "2 broken by this run, 1 not tried" in summary and "55/udp: the UDP port is silent" in summary
+
+
+def test_a_sidecar_and_an_ended_or_missing_pod_prove_nothing(site):
+    order = before(site, WEB)
+    site.servers.start(site.hosts["pod1"], "127.0.0.1", 15001)
+    site.hosts["pod1"].iptables("-t", "nat", "-A", "OUTPUT", "-p", "tcp", "-j", "REDIRECT", "--to-ports", "15001")
+    results = [after(site, before(site, WEB))]
+    site.hosts["node1"].ip("link", "del", "cali1")
+    results += [after(site, order), after(site, before(site, WEB))]
+    for (problem, summary), reason in zip(results, ("sidecar", "has ended", "no such pod"), strict=True):
+        assert not problem and "1 not tried" in summary and reason in summary
+
+
+def test_each_pool_has_a_client_and_a_pod_that_cannot_connect_is_replaced(site):
+    own = site.hosts["node1"]
+    with node() as second, node() as denied:
+        for pod, address in ((second, "10.244.1.130"), (denied, "10.244.1.12")):
+            link = f"cali{address[-2:]}"
+            own.ip("link", "add", link, "up", "type", "veth", "peer", "name", "eth0", "netns", pod.name)
+            own.ip("route", "add", address, "dev", link)
+            pod.exec("ip", "-batch", "-", text=f"link set eth0 up\naddr add {address} dev eth0\n"
+                                               "route add default via 169.254.1.1 dev eth0 onlink")
+        own.iptables("-I", "FORWARD", "-s", "10.244.1.12", "-j", "REJECT")
+        order = before(site, WEB, pools=["10.244.1.0/25", "10.244.1.128/25", "198.18.0.0/24", "192.0.2.0/24"])
+    assert {trial.source: trial.has_worked for trial in order.trials} == {"10.244.1.11": True, "10.244.1.130": True}
+
+
+@pytest.mark.parametrize(("old", "new", "is_undone"), [((1, 2), (1, 2, 3), True), ((1, 3), (3,), True),
+                                                       ((1, 3), (1, 2, 3), False)])
+def test_only_more_failures_undo_a_write_also_at_a_new_address(site, old, new, is_undone):
+    site.services["web"].endpoints = pods(*old)
+    site.write_unprotected()
+    site.services["web"] = SiteService(30, 8080, pods(*new))
+    order = before(site, WEB)
+    site.write_unprotected()
+    problem, summary = after(site, order)
+    assert (bool(problem), "warning" in summary) == (is_undone, not is_undone)
+
+
+def test_a_sender_that_runs_out_of_time_confirms_nothing(site):
+    assert "the time was up" in after(site, before(site, WEB)._replace(seconds=0))[0]

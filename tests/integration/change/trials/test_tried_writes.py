@@ -1,0 +1,195 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""With ``node_probe_expectations``, the role and apply undo a write that breaks a real connection."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from contextlib import ExitStack
+
+import pytest
+from support.networks.path_network import FAR, INTERNAL
+from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite, pods, target
+from support.packets.servers import working
+
+DB, WEB = {"from": "pods", "to": "shop/db"}, {"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}
+UNNAMED = {"from": "pods", "to": "outside"}
+FAILING = {"name": "health", "command": ["sh", "-c", "echo disk is full >&2; exit 3"], "retries": 0}
+ONLY_NODE1 = ("--limit", "node1")
+
+
+@pytest.fixture
+def site(tmp_path):
+    with ExitStack() as stack:
+        yield TriedSite(stack, tmp_path)
+
+
+def is_undone(site, way, *messages, options=(), **arguments):
+    before = site.fleet.saves()
+    site.run(way, *options, **arguments).failed(*messages)
+    return site.fleet.saves() == before and not site.has_guards()
+
+
+@pytest.mark.guarantee(12)
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_a_write_that_breaks_a_connection_is_undone(site, way):
+    site.services["db"].endpoints = [DEAD[4], FAR[6]]
+    site.set([DB, WEB, UNNAMED])
+    assert is_undone(
+        site, way, "rolled back node1 shop/pod1 on node1 to shop/db at 10.96.0.11:5432 worked before the write, and "
+        "was refused after it. It works again", "not reached node[2-3]",
+        "3 expectations: 1 works, 1 broken by this run, 1 not tried",
+        "not tried: pods to outside: name an address and a port", play={"serial": 1})
+
+
+@pytest.mark.slow
+def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB, {"from": "nodes", "to": target(DEAD[4], 5432)}])
+    site.run("role", "--check", *ONLY_NODE1).ok()
+    assert not site.servers.clients
+    play = {"serial": [1, 2], "post_tasks": [{"ansible.builtin.assert": {"that": "kube_nat_result is changed"}}]}
+    run = site.run("role", "--diff", play=play).ok()
+    assert "2 expectations: 1 works, 1 failing before and after warning: node1 to 198.18.0.11:5432 was ref" in run.flat
+    assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
+    site.servers.clients.clear()
+    assert not site.run("role", *ONLY_NODE1).ok().changed() and not site.servers.clients
+    site.run("rollback").ok()
+    assert site.fleet.saves() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("way", "source", "client"), [
+    ("apply", "shop/pod2", "shop/pod2 on node2"), ("role", "node3", "node3"), ("role", "outside", "the controller")])
+def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, source, client):
+    site.services["web"].endpoints += pods(3)[1:]
+    site.set([{"from": source, "to": f"node1:{NODE_PORT}"}])
+    assert is_undone(site, way, f"rolled back node1 {client} to [2001:db8:1::11]:30080 worked before the write, and "
+                     "was refused in", "It works again", play={"serial": 1})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site, way):
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB], {"node3": {"nodenet_probes": [FAILING]}}, nodenet_serial=[1, 2])
+    run = site.run(way, play={"serial": [1, 2], "any_errors_fatal": True})
+    run.failed("rolled back node2 node3 has failed in the same batch", "health: non-zero return code 3: disk is full",
+               "3 nodes: 1 changed, 2 rolled back")
+    assert "Unknown error" not in run.text
+    assert [name for name, rules in site.fleet.saves().items() if rules != before[name]] == ["node1"]
+    site.run("rollback").ok()
+    assert site.fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_the_canary_of_apply_is_a_node_that_changes(site):
+    site.set([{"from": "pods", "to": "shop/inner", "via": "node3"}],
+             {"node3": {"kube_nat_masquerade_all": True}}, nodenet_serial=[1, "100%"])
+    assert is_undone(site, "apply", "rolled back node3", "timed out after it", "not reached node[1-2]")
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize(("options", "play", "reason"), [
+    ((), {"strategy": "free"}, "the strategy free"), (("--skip-tags", "always"), {}, "no guard is armed"),
+    ((), {"roles": ["metal.nodenet.kube_nat"]}, "the role kube_nat has no guard"),
+    (("-e", "nodenet_commit_confirm=false"), {}, "needs a guard"),
+    (("-e", "nodenet_strict=true"), {}, "needs a reviewed plan")])
+def test_a_role_that_cannot_protect_the_write_refuses_it(site, options, play, reason):
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB], kube_nat_cluster="cluster.json", kube_nat_state_dir="{{ node_state_dir }}")
+    assert is_undone(site, "role", reason, options=(*options, *ONLY_NODE1), play=play)
+
+
+@pytest.mark.slow
+def test_tags_and_ignored_errors_keep_the_protection(site):
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(DEAD.values())
+    site.set([DB])
+    run = site.run("role", "--tags", "kube_nat", "--limit", "node1,node2", play={"ignore_errors": True, "serial": 1})
+    assert "rolled back node1" in run.flat and "rolled back node2" not in run.flat
+    assert site.fleet.saves() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["apply", "role"])
+def test_a_plan_pins_the_variable_and_untried_entries_are_no_probe(site, way):
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([UNNAMED], nodenet_strict=True)
+    site.run("role", "--check", *ONLY_NODE1).ok()
+    options = (*ONLY_NODE1, "-e", "nodenet_plan=reports/review.json")
+    assert is_undone(site, way, "no connection of node_expect can be tried for node1", options=options)
+    assert is_undone(site, way, "node_probe_expectations was planned as true", options=options,
+                     node_probe_expectations=False, nodenet_probes=[FAILING])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way):
+    with ExitStack() as stack:
+        site, floating = TriedSite(stack, tmp_path, with_calico=True), "203.0.113.7"
+        site.options["floating_ip"]["mappings"] = [{"external": floating, "internal": pods(1)[0]}]
+        site.write_unprotected()
+        site.hosts["router"].ip("route", "add", floating, "via", INTERNAL[4].format(1))
+        connections = {("router", floating, 8080), ("pod1", FAR[4], 5432)}
+        assert working(site.hosts, connections) == connections
+        site.options["floating_ip"]["mappings"] = []
+        site.options["service_loop_block"]["cidrs"].append("198.18.0.0/24")
+        site.set([{"name": "far", "from": "pods", "to": target(FAR[4], 5432)},
+                  {"from": "outside", "to": target(floating, 8080)}],
+                 {"node2": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(2)[0]}]}})
+        run = site.run(way, "--limit", "node1,node2", nodenet_accept="expect:far").ok()
+        assert "its break is accepted" in run.flat and "may wait for its route" in run.flat
+        assert not working(site.hosts, connections)
+
+
+def with_task(site, command):
+    """Return a variable that runs a command on the controller while the write is guarded."""
+    site.fleet.write("task.yml", [{"ansible.builtin.shell": command, "delegate_to": "localhost"}])
+    return {"nodenet_probe_tasks": "task.yml"}
+
+
+@pytest.mark.slow
+def test_the_outcome_says_if_the_rollback_has_not_helped(site):
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB], **with_task(site, "iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset"))
+    assert is_undone(site, "role", "still fails after the rollback", options=ONLY_NODE1)
+
+
+@pytest.mark.slow
+def test_a_node_is_not_confirmed_if_another_sender_is_lost(site):
+    site.services["db"].endpoints = list(SPARE.values())
+    command = site.fleet.folder / "ip"
+    command.symlink_to(shutil.which("ip"))
+    site.set([WEB], {"node2": {"ansible_netns_ip_executable": str(command)}}, **with_task(site, f"rm {command}"))
+    assert is_undone(site, "apply", "rolled back node1 node2 could not try its connections after the write")
+
+
+@pytest.mark.slow
+def test_apply_names_the_variables_that_only_the_play_of_the_review_had(site):
+    site.set([], node_probe_expectations=False)
+    site.fleet.write("more.yml", {"kube_nat_masquerade_all": True})
+    site.run("role", "--check",
+             play={"vars": {"nodenet_probes": [FAILING]}, "vars_files": ["more.yml"], "serial": 1}).ok()
+    options = ("-e", "nodenet_plan=reports/review.json", "-e", "nodenet_serial=3")
+    about_play = "The play of the review sets kube_nat_masquerade_all, nodenet_probes. Apply gets no"
+    assert is_undone(site, "apply", "nodenet_probes no longer has", about_play, "has serial: [1]", options=options)
+    assert is_undone(site, "apply", "kube_nat_masquerade_all has changed", about_play, options=(*options, *ONLY_NODE1),
+                     nodenet_probes=[FAILING])
+
+
+@pytest.mark.slow
+def test_a_failed_probe_names_its_proxy_without_the_login(site, monkeypatch):
+    monkeypatch.setenv("http_proxy", f"http://admin:secret@{DEAD[4]}:3128")
+    monkeypatch.setenv("no_proxy", "")
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([], nodenet_probes=[{"name": "port", "from": "controller", "retries": 0,
+                                  "url": "http://192.0.2.11:30080/"}])
+    run = site.run("apply", *ONLY_NODE1).failed(f"went to the proxy {DEAD[4]}:3128 from http_proxy")
+    assert "admin:secret" not in run.text
