@@ -118,8 +118,8 @@ def _preload_collection() -> None:
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
     for package in ("module_utils", "modules", "plugin_utils.common", "plugin_utils.change", "plugin_utils.preview"):
-        preloading.import_package(package, without=("command_review", "role_review", "role_task"))
-    assert not [name for name in sys.modules if name.endswith(".command_review")], "it keeps the state of its run"
+        preloading.import_package(package, without=("role/summary.py", "role/host_tasks.py", "role/module_task.py"))
+    assert not [name for name in sys.modules if name.endswith(".role.summary")], "it keeps the state of its run"
     _load_plugins()
     _parse_roles()
     preloading.cache_templates(Path(constants.DEFAULT_LOCAL_TMP, "templates"))

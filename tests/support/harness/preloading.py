@@ -33,7 +33,7 @@ def import_package(name: str, without: Container[str] = ()) -> None:
     package = f"ansible_collections.metal.nodenet.plugins.{name}"
     folder = Path(importlib.import_module(package).__path__[0])
     for path in sorted(folder.rglob("[a-z]*.py")):
-        if path.stem not in without:
+        if str(path.relative_to(folder)) not in without:
             importlib.import_module(".".join([package, *path.relative_to(folder).with_suffix("").parts]))
 
 
