@@ -72,6 +72,7 @@ nav:
       - Variables: variables.md
       - Plans and effects: plans.md
       - Expectations: expectations.md
+      - Real connections around a write: real-connections.md
       - The Molecule scenario: molecule.md
       - Playbooks: playbooks.md
       - Codes: findings.md

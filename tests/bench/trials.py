@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Measure what real connections add to a write: ``python tests/bench/trials.py [NODES [ROUNDS]]`` (as root).
 
-Ten nodes by default have the Services and the twenty entries of ``expectations.py``, and one namespace for their pods.
+Ten nodes by default have the Services and the twenty entries of ``expectations.py``, a client pod and a server pod.
 ``apply`` writes a harmless option in its default batches, with and without ``node_probe_expectations``. The figures are
 medians of the CPU time of controller and nodes. The servers count the connections.
 Last, a Service gets an endpoint that drops all packets, and a client on the canary measures the outage.
@@ -25,26 +25,23 @@ from bench.expectations import ENTRIES, export, measure
 from bench.window_review import PYTHON, run
 from support.harness.fleet import Fleet
 from support.harness.node import enter_namespace, node
+from support.networks.tried_site import routed_pod
 from support.packets.servers import CountingServers
 
 APPLY, TRYING = ("metal.nodenet.apply",), ("-e", "node_probe_expectations=true")
 
 
 def wire(stack, router, servers, at, nodes):
-    host, pod = (stack.enter_context(node()) for _namespace in range(2))
+    host = stack.enter_context(node())
     router.ip("link", "add", f"n{at}", "up", "master", "lan", "type", "veth", "peer", "name", "eth0",
               "netns", host.name)
     host.exec("sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
     host.exec("ip", "-batch", "-", text="\n".join([
         "link set eth0 up", f"addr add 192.0.2.{10 + at}/24 dev eth0", "route add default via 192.0.2.1",
-        f"link add pods up type veth peer name eth0 netns {pod.name}", f"addr add 10.244.{at}.1/24 dev pods",
         *(f"route add 10.244.{other}.0/24 via 192.0.2.{10 + other}" for other in range(1, nodes + 1) if other != at)]))
-    pod.exec("ip", "-batch", "-", text="\n".join([
-        "link set eth0 up", *(f"addr add 10.244.{at}.{last}/24 dev eth0" for last in (*range(2, 20), 200)),
-        f"route add default via 10.244.{at}.1"]))
-    pod.exec("sysctl", "-qw", "net.ipv4.conf.all.accept_local=1", "net.ipv4.conf.eth0.accept_redirects=0")
-    # The address of the client stands for a pod of its own, whose replies pass the node.
-    host.iptables("-t", "nat", "-A", "POSTROUTING", "-s", f"10.244.{at}.200", "-o", "pods", "-j", "MASQUERADE")
+    pod = stack.enter_context(routed_pod(host, *(f"10.244.{at}.{last}" for last in range(2, 20))))
+    # Without a listener or a process, it would count as abandoned.
+    servers.start(stack.enter_context(routed_pod(host, f"10.244.{at}.200")), "0.0.0.0", 8080)
     servers.start(pod, "0.0.0.0", 8080)
     servers.start(host, "0.0.0.0", 6443)
     return host

@@ -65,6 +65,7 @@ def plugins_and_roles():
 def playbooks():
     """Yield the playbooks, their variables, and those that their comments describe and their tasks use."""
     files = [path for pattern in ("*.yml", "tasks/*", "vars/*") for path in (TOP / "playbooks").glob(pattern)]
+    files += TOP.glob("roles/node/tasks/guard/*")
     yield from (f"playbook {path.stem}" for path in files if path.parent.name == "playbooks")
     lines = [line for path in files for line in path.read_text().splitlines()]
     described, used = ({name for line in lines if line.lstrip().startswith("#") == comment

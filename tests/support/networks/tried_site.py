@@ -10,6 +10,7 @@ on the port of shop/web, and nothing listens on ``DEAD``. shop/inner accepts onl
 from __future__ import annotations
 
 import sys
+from contextlib import contextmanager
 from dataclasses import dataclass
 from ipaddress import ip_address
 
@@ -17,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
 
 from support.drivers.planning import MODULES
 from support.harness.fleet import Fleet
+from support.harness.node import node
 from support.networks.path_network import BLOCK, FAR, INTERNAL, NUMBERS, POD, POOL, VERSIONS, PathNetwork
 from support.packets.servers import CountingServers
 
@@ -31,6 +33,22 @@ def pods(*numbers):
 
 def target(address, port):
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+
+
+@contextmanager
+def routed_pod(host, *addresses):
+    """Give a node one more pod with IPv4, as Calico does."""
+    link = f"cali{addresses[0].rpartition('.')[2]}x"
+    with node() as pod:
+        host.exec("ip", "-batch", "-", text="\n".join([
+            f"link add {link} address ee:ee:ee:ee:ee:ee up type veth peer name eth0 netns {pod.name}",
+            *(f"route add {address} dev {link}" for address in addresses)]))
+        pod.exec("ip", "-batch", "-", text="\n".join([
+            "link set eth0 up", *(f"addr add {address} dev eth0" for address in addresses),
+            "route add default via 169.254.1.1 dev eth0 onlink",
+            "neigh add 169.254.1.1 lladdr ee:ee:ee:ee:ee:ee dev eth0"]))
+        yield pod
+        host.ip("link", "del", link)
 
 
 @dataclass

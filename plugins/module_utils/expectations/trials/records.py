@@ -16,7 +16,9 @@ from ...sender.attempts import DNS, UDP, Connection
 from ...text_enum import TextEnum
 from ..expectation import Expectation
 
-#: Standard deviations by which more connections must fail, if some have kept failing before the write.
+#: A round has enough connections to meet each of so many endpoints.
+MOST_ENDPOINTS = 30
+#: Standard deviations by which more connections must fail, if an endpoint may have been dead before the write.
 _SIGNIFICANT = 3.3
 
 
@@ -124,7 +126,8 @@ class ExpectedTrial(NamedTuple):
         old = self.before
         if not self.fails(later):
             return False
-        if not self.fails(old) or not later.worked:
+        was_sound = not self.fails(old) and self.target.endpoints <= MOST_ENDPOINTS
+        if was_sound or not later.worked:
             return True
         old_count, new_count = old.worked + old.failed, later.worked + later.failed
         share = (old.failed + later.failed) / (old_count + new_count)

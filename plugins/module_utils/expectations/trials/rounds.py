@@ -15,10 +15,10 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
 from ...sender.attempts import Attempt, AttemptOutcome, Connection
 from ...sender.packets import attempt
-from .records import Tally, TrialTarget
+from .records import MOST_ENDPOINTS, Tally, TrialTarget
 
 #: With eight connections for each endpoint, a round misses a dead one with a chance below 0.04 %.
-_PER_ENDPOINT, MOST_ENDPOINTS, _FEWEST = 8, 30, 3
+_PER_ENDPOINT, _FEWEST = 8, 3
 #: So many connections can wait for their answers. If as many fail and none works, the round ends.
 _AT_ONCE = 12
 #: In this many seconds, the kernel sends a SYN twice.

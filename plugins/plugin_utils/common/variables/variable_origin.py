@@ -10,7 +10,6 @@ from typing import Any
 from ansible.vars.manager import VariableManager
 
 from ..runtime.private_names import inventory_of
-from .blank_variables import is_role_default
 from .role_defaults import HOST_DEFAULTS, ROLE_DEFAULTS
 from .settings import Variables
 from .unknown_variables import is_public
@@ -33,8 +32,8 @@ def variables_of_play(variables: Variables, task: Any) -> list[str]:
     of_inventory = _of_inventory(variables, task)
     defaults = {**HOST_DEFAULTS, **ROLE_DEFAULTS}
     return sorted(str(name) for name, value in variables.raw.items()
-                  if is_public(str(name)) and name not in variables.extra and not is_role_default(name, value)
-                  and value is not of_inventory.get(name, defaults.get(name)))
+                  if is_public(str(name)) and name not in variables.extra and value is not of_inventory.get(name)
+                  and not (name in defaults and value == defaults[name]))
 
 
 def _of_inventory(variables: Variables, task: Any) -> Any:

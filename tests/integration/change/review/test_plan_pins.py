@@ -23,7 +23,7 @@ BASE = {"nodenet_cluster_file": "cluster.json", "node_prerequisites": False, "no
         "node_families": ["ipv4"]}
 REFUSALS = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
 WINDOW = {"nodenet_strict": True, "nodenet_probes": [PROBE], "nodenet_probe_tasks": "tasks.yml",
-          "node_expect": [{"from": "nodes", "to": "127.0.0.1:22"}],
+          "node_expect": [{"from": "nodes", "to": "127.0.0.1:22"}], "node_probe_expectations": True,
           **dict.fromkeys(REFUSALS, ["dropped"])}
 CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [MAPPING], "calico_nat_masq_pools": [POOL],
           "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"], "calico_nat_host_ips": False}
@@ -33,7 +33,7 @@ CHANGED = {"nodenet_strict": False, "nodenet_serial": "100%", "nodenet_commit_co
            "nodenet_probe_tasks": "other/tasks.yml", "nodenet_current_endpoints": True,
            "nodenet_proposed": "cluster.json", "nodenet_proposed_deletions": "cluster.json",
            "nodenet_proposed_base": "cluster.json", "nodenet_proposed_namespace": "store", "node_expect": [],
-           **dict.fromkeys(REFUSALS, ["rejected"])}
+           "node_probe_expectations": False, **dict.fromkeys(REFUSALS, ["rejected"])}
 
 
 def planned_fleet(folder, hosts, **variables):

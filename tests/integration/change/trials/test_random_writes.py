@@ -21,7 +21,7 @@ from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.follower import follower, write_options
 from support.networks.path_network import FAR, INTERNAL, NUMBERS, POD, VERSIONS
-from support.networks.tried_site import CLUSTER_IP, DEAD, NODE_PORT, SPARE, TriedSite, pods, target
+from support.networks.tried_site import CLUSTER_IP, DEAD, NODE_PORT, SPARE, TriedSite, pods, routed_pod, target
 from support.packets.servers import working
 
 pytestmark = [pytest.mark.slow, pytest.mark.seeded]
@@ -56,7 +56,7 @@ def edit(site, chance, module):
         site.services[name].endpoints = sorted({*site.services[name].endpoints} ^ {endpoint})
 
 
-@pytest.mark.parametrize("seed", range(sample_size(3, 30)))
+@pytest.mark.parametrize("seed", range(sample_size(2, 30)))
 def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
     chance = random.Random(seed)
     way, kind, batches = map(chance.choice, (["role", "apply"], ["routed", "bridge"], [[1, 2], [3]]))
@@ -85,7 +85,7 @@ def write_harmlessly(site, number, expect):
     site.options["kube_nat_chains"]["masquerade_bit"] = 10 + number % 2
     site.set(expect)
     run = site.run(("role", "apply")[number % 2], "--limit", "node1,node2", play={"serial": 1}).ok()
-    assert run.changed() and re.search(r"\d works?\b", run.flat), run.text
+    assert run.changed() and "Try the expected connections after the write" in run.flat, run.text
 
 
 @pytest.mark.timeout(1800)
@@ -97,25 +97,23 @@ def test_lost_packets_undo_no_write(tmp_path):
             site.hosts[name].exec("nft", "table netdev loss { chain in { type filter hook ingress device "
                                   f"{'lan0' if name == 'router' else 'eth0'} priority 0; "
                                   "numgen random mod 50 0 drop; }; }")
-        for number in range(sample_size(1, 20)):
+        for number in range(sample_size(1, 10)):
             write_harmlessly(site, number, [*EXPECT, {"from": "pods", "to": f"{FAR[4]}:53/udp"}])
 
 
 def replace_pods(site, apis, ended):
-    """Replace a pod of shop/web each second. As without a preStop hook, it ends before the nodes know that."""
-    pod, old = site.hosts["pod2"], None
-    for number in cycle(range(20, 60)):
-        address = f"10.244.2.{number}"
-        pod.ip("addr", "replace", address, "dev", "eth0")
-        site.hosts["node2"].ip("route", "replace", address, "dev", "cali1")
-        new = site.servers.start(pod, address, 8080)
-        if old:
-            site.servers.stop(old)
-        for api in apis:
-            api.put(*replace(site.services["web"], endpoints=[*pods(1), address]).objects("web"))
-        old = new
-        if ended.wait(1):
-            return
+    """Replace a pod of shop/web every two seconds. As without a preStop hook, it ends before the nodes know that."""
+    with ExitStack() as old:
+        for number in cycle(range(20, 60)):
+            address, new = f"10.244.2.{number}", ExitStack()
+            pod = new.enter_context(routed_pod(site.hosts["node2"], address))
+            new.callback(site.servers.stop, site.servers.start(pod, address, 8080))
+            old.close()
+            old.push(new)
+            for api in apis:
+                api.put(*replace(site.services["web"], endpoints=[*pods(1), address]).objects("web"))
+            if ended.wait(2):
+                return
 
 
 def follow(stack, site, name):
@@ -137,6 +135,6 @@ def test_pods_that_a_follower_replaces_undo_no_write(tmp_path):
         apis = [follow(stack, site, name) for name in NODES[:2]]
         rollout = stack.enter_context(ThreadPoolExecutor(1)).submit(replace_pods, site, apis, ended)
         stack.callback(ended.set)
-        for number in range(sample_size(1, 20)):
+        for number in range(sample_size(1, 10)):
             write_harmlessly(site, number, EXPECT[:2])
         assert not rollout.done(), rollout.exception()

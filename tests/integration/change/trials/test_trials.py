@@ -20,16 +20,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
     from_json,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials import rounds
-from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import TrialSet
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
+    EntryTargets,
+    ExpectedTrial,
+    Tally,
+    TrialSet,
+    TrialTarget,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import (
     summarise_trials,
     why_not_confirmed,
+    without_ended_pods,
 )
-from support.harness.node import node
 from support.harness.waiting import wait_until
 from support.networks.path_network import FAR
-from support.networks.tried_site import SPARE, SiteService, TriedSite, pods
+from support.networks.tried_site import SPARE, SiteService, TriedSite, pods, routed_pod
 
 WEB = {"from": "pods", "to": "shop/web", "frontend": "cluster_ip", "family": "ipv4"}
 
@@ -108,13 +114,7 @@ def test_a_sidecar_and_an_ended_or_missing_pod_prove_nothing(site):
 
 def test_each_pool_has_a_client_and_a_pod_that_cannot_connect_is_replaced(site):
     own = site.hosts["node1"]
-    with node() as second, node() as denied:
-        for pod, address in ((second, "10.244.1.130"), (denied, "10.244.1.12")):
-            link = f"cali{address[-2:]}"
-            own.ip("link", "add", link, "up", "type", "veth", "peer", "name", "eth0", "netns", pod.name)
-            own.ip("route", "add", address, "dev", link)
-            pod.exec("ip", "-batch", "-", text=f"link set eth0 up\naddr add {address} dev eth0\n"
-                                               "route add default via 169.254.1.1 dev eth0 onlink")
+    with routed_pod(own, "10.244.1.130"), routed_pod(own, "10.244.1.12"):
         own.iptables("-I", "FORWARD", "-s", "10.244.1.12", "-j", "REJECT")
         order = before(site, WEB, pools=["10.244.1.0/25", "10.244.1.128/25", "198.18.0.0/24", "192.0.2.0/24"])
     assert {trial.source: trial.has_worked for trial in order.trials} == {"10.244.1.11": True, "10.244.1.130": True}
@@ -134,3 +134,22 @@ def test_only_more_failures_undo_a_write_also_at_a_new_address(site, old, new, i
 
 def test_a_sender_that_runs_out_of_time_confirms_nothing(site):
     assert "the time was up" in after(site, before(site, WEB)._replace(seconds=0))[0]
+
+
+@pytest.mark.parametrize(("endpoints", "old", "new", "is_broken"), [
+    (30, Tally(240), Tally(1160, 40, True), True), (100, Tally(240), Tally(1188, 12, True), False),
+    (100, Tally(240), Tally(900, 300, True), True), (8, Tally(64), Tally(189, 3, True), False),
+    (3, Tally(80, 40, True), Tally(72, 48, True), False), (3, Tally(80, 40, True), Tally(40, 80, True), True)])
+def test_chance_alone_breaks_no_trial(endpoints, old, new, is_broken):
+    trial = ExpectedTrial("entry", TrialTarget("", FAR[4], 80, "tcp", endpoints), before=old, after=new)
+    assert trial.is_broken == is_broken
+
+
+@pytest.mark.parametrize(("pods_now", "is_undone"), [({"pods to shop/web": []}, False), ({}, True),
+                                                     ({"pods to shop/web": pods(2)}, True)])
+def test_only_a_service_that_has_lost_all_pods_excuses_a_failure(pods_now, is_undone):
+    entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/web"}), pods=pods(1))
+    trial = ExpectedTrial("pods to shop/web", TrialTarget("", FAR[4], 80, "tcp", is_frontend=True), before=Tally(3),
+                          after=Tally(0, 9, True))
+    sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]), ["before", "after"])
+    assert bool(why_not_confirmed([without_ended_pods(sender, pods_now)])) == is_undone

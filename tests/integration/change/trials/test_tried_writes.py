@@ -159,7 +159,7 @@ def with_task(site, command):
 def test_the_outcome_says_if_the_rollback_has_not_helped(site):
     site.services["db"].endpoints = list(SPARE.values())
     site.set([DB], **with_task(site, "iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset"))
-    assert is_undone(site, "role", "still fails after the rollback", options=ONLY_NODE1)
+    assert is_undone(site, "role", "still fails, so this run may not be the cause", options=ONLY_NODE1)
 
 
 @pytest.mark.slow

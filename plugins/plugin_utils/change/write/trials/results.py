@@ -15,11 +15,12 @@ from dataclasses import dataclass, field
 
 from .....module_utils.expectations.expectation import Expectation
 from .....module_utils.expectations.trials.records import (
+    MOST_ENDPOINTS,
     ExpectedTrial,
     Tally,
     TrialPhase,
 )
-from .....module_utils.expectations.trials.rounds import MOST_ENDPOINTS
+from .....module_utils.messages import join_first
 from .....module_utils.text_enum import TextEnum
 from ....common.report.host_ranges import compact_hosts
 from ....common.report.values import first_of
@@ -57,7 +58,7 @@ def why_not_confirmed(senders: Sequence[SenderTrials]) -> str:
     broken = [f"{_title(sender, trial)} worked before the write, and {_failure(trial.after)} after it"
               for sender, trial in _trials(senders) if trial.after and trial.is_broken]
     if broken:
-        return first_of(broken, ". ")
+        return first_of(broken, "; ")
     if failed := failed_writers(senders):
         return f"{compact_hosts(failed)} has failed in the same batch"
     return first_of((f"{sender.name} could not try its connections after the write: {reason}"
@@ -84,7 +85,7 @@ def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
     if not broken:
         return ""
     if failing := [_title(sender, trial) for sender, trial in broken if trial.again and trial.is_worse(trial.again)]:
-        return f"{first_of(failing)} still fails after the rollback, so this run may not be the cause"
+        return f"After the rollback, {first_of(failing)} still fails, so this run may not be the cause"
     if any(not trial.again or trial.again.gap for _sender, trial in broken):
         return "Whether the rollback has helped is unknown"
     return "It works again" if len(broken) == 1 else "They work again"
@@ -146,7 +147,7 @@ class _EntrySummary:
         """Yield what the count does not say."""
         text = expectation.text
         if self.failures:
-            yield f"warning: {first_of(self.failures, '. ')} ({text})"
+            yield f"warning: {join_first(list(dict.fromkeys(self.failures)), 2, '; ')} ({text})"
         for gap, names in self.gaps.items():
             where = "" if names == writers and not self.states else f" by {compact_hosts(sorted(names))}"
             yield f"not tried{where}: {text}: {gap}"

@@ -16,8 +16,8 @@ from .....module_utils.expectations.trials.records import (
     TrialTarget,
 )
 
-#: So many hosts try an entry that begins on each node. Entries with sources of their own can add more hosts.
-_PER_ENTRY, _MOST_WITNESSES = 2, 6
+#: Entries that name their pods or nodes can need so many hosts.
+_MOST_WITNESSES = 6
 
 
 class OtherHost(NamedTuple):
@@ -40,11 +40,13 @@ def orders_of_witnesses(writers: Sequence[TrialSet], others: Sequence[OtherHost]
     """Return an order for a few of the other hosts. Those with pods come first."""
     with_pods = {node for order in writers for node in order.peers}
     others = sorted(others, key=lambda other: with_pods.isdisjoint(other.names))
+    # Several writers also try each other.
+    per_entry = 2 if len(writers) == 1 else 1
     chosen: dict[str, list[EntryTargets]] = {}
     for entry in arriving_entries(writers):
         able = [other.host for other in others if entry.expectation in other.entries
                 and (not entry.source_node or entry.source_node in other.names)]
-        for host in sorted(able, key=lambda host: host not in chosen)[:_PER_ENTRY]:
+        for host in sorted(able, key=lambda host: host not in chosen)[:per_entry]:
             if host in chosen or len(chosen) < _MOST_WITNESSES:
                 chosen.setdefault(host, []).append(entry)
     shared = _shared_order(writers)
