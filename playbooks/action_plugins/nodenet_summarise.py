@@ -14,14 +14,12 @@ from typing import Any
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
     HAS_SETTINGS,
     WindowSettings,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
@@ -73,9 +71,6 @@ class ActionModule(ActionBase):
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
                                if not any(module.error for module in read_host(results / host))}
         report = run_action(self, "plan_report", arguments, variables.raw)
-        if is_plan and "plan_json" in report:
-            show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
-                           "nodenet_plan"))
         if boolean(publishes):
             # This is the result of the module set_stats. merge_reports.yml reads it.
             report["ansible_stats"] = {"data": report["stats"], "per_host": False, "aggregate": False}

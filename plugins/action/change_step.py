@@ -13,6 +13,7 @@ from ..modules.change_step import DOCUMENTATION
 from ..plugin_utils.change.look.host_record import HostRecord
 from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.pin.window import Window
+from ..plugin_utils.change.records.store import ReviewStore
 from ..plugin_utils.change.role.guarded import begin_role_write, end_batch, note_failure, write_role_rules
 from ..plugin_utils.change.role.host_tasks import HostReview
 from ..plugin_utils.change.role.steps import RoleSteps
@@ -22,6 +23,7 @@ from ..plugin_utils.change.write.run_probe import run_probe
 from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
 from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.report.host_ranges import compact_hosts
 from ..plugin_utils.common.runtime.delegation import as_delegate
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variables.resolver import PLAYBOOK
@@ -61,6 +63,10 @@ class ActionModule(Step):
     def _write(self, cluster: str, run_id: str, has_trials: bool) -> dict[str, Any]:
         if PLAYBOOK not in self.variables.raw:
             return write_role_rules(self._role(), run_id, has_trials)
+        if locked_out := ReviewStore.read().locked_out:
+            # Ansible may reach that host through this one.
+            return {"failed": True, "refused": True,
+                    "msg": f"the run would lock Ansible out of {compact_hosts(locked_out)}, so its batch stops"}
         judged = HostRecord.read(self.host)
         record = HostRecord(self.host, approved=judged.approved, followed=judged.followed)
         return write_rules(NodeModules(self, self.variables, cluster, record), Window.of_host(self.host), run_id,

@@ -24,6 +24,7 @@ rollback
 flush host=node1
 heal host=node1
 reboot host=node1
+repair host=node3
 """
 
 
@@ -31,7 +32,7 @@ reboot host=node1
 def test_a_short_life(tmp_path):
     life = Life(tmp_path)
     try:
-        life.run(chain(parse(STEPS), life.random_steps(seed=1, count=2)))
+        life.run(chain(parse(STEPS), life.random_steps(seed=1, count=1)))
     finally:
         print(log := (tmp_path / "steps").read_text())
     assert all(life.counts[f"write was {outcome}"] for outcome in ("failed", "written", "refused"))

@@ -23,6 +23,7 @@ from ..reconcile.states import ModuleOptions
 from ..reconcile.whole_run import PlannedState, WholeRun
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
+from .last_rules import offer_last_rules
 
 #: A module with its validated parameters.
 ModuleRun = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]
@@ -44,6 +45,7 @@ def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
     options = definition.options.from_params(with_one_file(params), True)
     context = RunContext(options, definition.tables, whole.node)
     context.with_traffic = False
+    offer_last_rules(definition, options, whole.node)
     session = run_entry_session if "exclusive" in options.table() else run_session
     # A result for a state that the node does not have must not be cached. The module's own run checks the input.
     return session(replace(definition, facts=None, input_check=None), options, context).plans, context

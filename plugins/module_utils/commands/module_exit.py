@@ -19,8 +19,8 @@ from .privileges import missing_privileges
 #: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
 #: get those of ``AnsibleModule.warn`` since ansible-core 2.22.
 WARNINGS = "nodenet_warnings"
-#: The key of a failed result of a module with a null or an empty text. It stops a role before its first write.
-LOST_VALUE = "lost_value"
+#: The key of a failed result that stops a role before its first write.
+STOPS_ROLE = "stops_role"
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:

@@ -30,6 +30,7 @@ from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import TrafficEffects
+from .last_rules import offer_last_rules
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of
 
@@ -97,6 +98,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
+    offer_last_rules(definition, options, context.node)
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)
@@ -113,10 +115,15 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     finally:
         warnings.extend(printable(text_of(warning)) for warning in context.warnings)
     if open_results is not None:
-        result = _with_held_addresses(result, definition.name)
+        result = _with_obstacle(_with_held_addresses(result, definition.name), definition.has_services)
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
     return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
+
+
+def _with_obstacle(result: RunResult, has_services: bool) -> RunResult:
+    """kube-proxy can run in another mode. What Calico's modules cannot compare may only need a package."""
+    return result._replace(obstacle=text_of(result.not_compared)) if has_services and result.not_compared else result
 
 
 def _with_held_addresses(result: RunResult, module: str) -> RunResult:

@@ -23,9 +23,11 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import is_followed_node
 from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
-from ..reconcile.result import edits_in, traffic_of_module
+from ..reconcile.result import LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
 from ..state_dir import StateDir
-from .module_exit import LOST_VALUE, WARNINGS, exit_with, outcome_of
+from ..system.localnet import BEFORE_RULES
+from .last_rules import TAKING_PORTS
+from .module_exit import STOPS_ROLE, WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
 
@@ -37,14 +39,16 @@ _FAILED = {"failed": True}
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes_first": {"type": "bool"},
-                            "outlook": {"type": "dict"}}, supports_check_mode=True)
+                            "outlook": {"type": "dict"}, "finds_lockouts": {"type": "bool"}},
+                           supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run = _StepsRun(module.check_mode, module._diff)
-    run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode)
+    run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode,
+            module.params["finds_lockouts"])
     outlook = run.compare_traffic(module.params["steps"], module.params["outlook"])
     exit_with(module, lambda: {"changed": False}, step_results=run.results, kube_proxy_mode=run.proxy_mode,
-              warnings_before_write=run.warnings_before_write, outlook=outlook)
+              warnings_before_write=run.warnings_before_write, outlook=outlook, locks_out=run.locks_out)
 
 
 class _StepsRun:
@@ -56,14 +60,15 @@ class _StepsRun:
         #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
         self.proxy_mode = ""
         self.warnings_before_write: list[str] = []
+        self.locks_out = False
         self._open_results: dict[str, OpenResult] = {}
 
-    def run(self, steps: Sequence[_Step], writes_first: bool) -> None:
-        """Fill ``results``."""
+    def run(self, steps: Sequence[_Step], writes_first: bool, finds_lockouts: bool) -> None:
+        """Fill ``results``. ``finds_lockouts``: other hosts must not write if this one would lock Ansible out."""
         if not writes_first:
             rest = self._look(steps)
             if not self._is_check:
-                self._find_lost_values(rest)
+                self._find_obstacles(rest, finds_lockouts)
         elif self._add(steps[0], may_write=True):
             # The result of the write must reach the controller. A step that crashes does so again in its own task.
             with suppress(Exception):
@@ -115,21 +120,29 @@ class _StepsRun:
                 return steps[position:]
         return []
 
-    def _find_lost_values(self, steps: Sequence[_Step]) -> None:
-        """Add the errors of modules that have a null or an empty text. They stop the role before its first write."""
+    def _find_obstacles(self, steps: Sequence[_Step], finds_lockouts: bool) -> None:
+        """Add the errors that stop a role before its first write: a null, an empty text, or a running kube-proxy."""
+        changes_host = self.results.get(BEFORE_RULES, {}).get("changed")
         for step in steps:
-            if not step["options"].get("blanks"):
-                continue
-            definition = definition_of(step["module"])
-            # These two judge a plan that may depend on what the earlier modules write.
-            options = {name: value for name, value in self._options(step).items()
-                       if name not in ("refuse", "expect_plan")}
-            checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(options)
-            result: _Result = {"failed": True, "msg": "; ".join(checked.error_messages)}
-            if not checked.error_messages:
-                result = module_result(definition, checked.validated_parameters, check_mode=True, may_write=False)
-            if result.get("failed"):
-                self.results[step["name"]] = {**result, LOST_VALUE: True}
+            options = step["options"]
+            seeks_lockout = finds_lockouts and step["module"] in TAKING_PORTS and options.get("keep_reachable")
+            if step["module"] in MODULE_ORDER and (options.get("blanks") or changes_host or seeks_lockout):
+                result = self._checked(step)
+                self.locks_out |= LOCKOUTS in result
+                if OBSTACLE in result:
+                    self.results[step["name"]] = {**_FAILED, "msg": result[OBSTACLE], STOPS_ROLE: True}
+                elif result.get("failed") and options.get("blanks"):
+                    self.results[step["name"]] = {**result, STOPS_ROLE: True}
+
+    def _checked(self, step: _Step) -> _Result:
+        """Return the result of a module in check mode, without its effects on traffic."""
+        definition = definition_of(step["module"])
+        # These two judge a plan that may depend on what the earlier modules write.
+        options = {name: value for name, value in self._options(step).items() if name not in ("refuse", "expect_plan")}
+        checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(options)
+        if checked.error_messages:
+            return {"failed": True, "msg": "; ".join(checked.error_messages)}
+        return module_result(definition, checked.validated_parameters, True, may_write=False, open_results={})
 
     def _add(self, step: _Step, may_write: bool) -> bool:
         """Run a step. Return whether the node is in the state that later steps will find."""

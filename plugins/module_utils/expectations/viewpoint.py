@@ -16,6 +16,7 @@ from ..trace.model.ranges import intersect, only
 from ..trace.model.routing import UNICAST, Routing
 from ..trace.model.values import INTERNET, network_ranges
 from .connections import Viewpoint
+from .expectation import as_address
 from .layout import ClusterLayout, of_family
 from .node_rules import outer_links
 from .results import ExpectationRequest
@@ -37,6 +38,9 @@ def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: Ex
         shared = [text for text in own if intersect(network_ranges(text), surroundings.networks)]
         addresses += [text.partition("/")[0] for text in (*shared, *own)]
         outside.append(_outside(network, family, shared))
+    if request.is_retired:
+        # It gets no further pods.
+        pods = list(filter(as_address, pods))
     return Viewpoint(node, list(dict.fromkeys(addresses)), pods, outside, request.named_pods, request.has_all_pods)
 
 

@@ -8,9 +8,11 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from contextlib import suppress
+from ipaddress import ip_address
 from typing import Any
 
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.conntrack import list_flows
 from ..netfilter.kernel.process_tree import read_process
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..netfilter.sockets import Listener
@@ -71,9 +73,19 @@ def _may_concern(plan: RunPlan, listeners: list[Listener]) -> bool:
 
 
 def _to_listeners(change: RulesChange, listeners: list[Listener]) -> RulesChange:
-    if not change.surroundings.listeners:
-        change = change._replace(surroundings=change.surroundings._replace(listeners=listeners))
-    return change._replace(destinations=[_destination_of(listeners, change.before.family)])
+    # Somebody may have flushed the rules to end a lockout, so those of the last run must not cause it again.
+    is_address_known = len(listeners) == 1
+    family = change.before.family
+    # A process that listens on all addresses can be an endpoint at another one.
+    servers = [server for server in change.surroundings.listeners
+               if any(_serves(server, listener) for listener in listeners)]
+    return change._replace(surroundings=change.surroundings._replace(listeners=servers or listeners),
+                           destinations=[_destination_of(listeners, family)], follows_redirects=not servers,
+                           last_rules=() if is_address_known else change.last_rules)
+
+
+def _serves(server: Listener, end: Listener) -> bool:
+    return (server.protocol, server.port) == (end.protocol, end.port) and server.accepts(end.address)
 
 
 def _destination_of(listeners: list[Listener], family: str) -> Destination:
@@ -83,7 +95,7 @@ def _destination_of(listeners: list[Listener], family: str) -> Destination:
 
 
 def _listeners_of_ansible(node: NodeState, connection: Mapping[str, Any]) -> list[Listener]:
-    """Return the server's end of Ansible's connection. If its address is unknown, it can be any of the node."""
+    """Return the address and port to which Ansible connects. If its address is unknown, it can be any of the node."""
     addresses = [address for address in node.addresses() if not address.startswith("127.") and address != "::1"]
     port = int(connection["port"])
     # The session also knows what SSH's configuration, a name server or a router has made of the inventory's values.
@@ -92,14 +104,16 @@ def _listeners_of_ansible(node: NodeState, connection: Mapping[str, Any]) -> lis
             if (address := parse_address(host).text) in addresses:
                 addresses, port = [address], int(its_port)
                 break
-    if node.has(NODE_LISTENERS):
-        servers = [server for server in node.read(NODE_LISTENERS) if (server.protocol, server.port) == ("tcp", port)]
-        addresses = [address for address in addresses if any(server.accepts(address) for server in servers)]
-    return [Listener("tcp", port, address) for address in addresses]
+    ends = [Listener("tcp", port, address) for address in addresses]
+    if not node.has(NODE_LISTENERS):
+        return ends
+    served = [end for end in ends if any(_serves(server, end) for server in node.read(NODE_LISTENERS))]
+    # Without a listener, a rule of the node may lead the port to the server.
+    return served or (ends if len(ends) == 1 else [])
 
 
 def _ssh_server() -> tuple[str, str]:
-    """Return address and port from ``SSH_CONNECTION``, or empty texts. After sudo, only an ancestor has it."""
+    """Return where the SSH session has gone to, or empty texts. After sudo, only an ancestor has its variable."""
     process = read_process(os.getpid())
     for _level in range(_MOST_ANCESTORS):
         if process is None:
@@ -107,7 +121,16 @@ def _ssh_server() -> tuple[str, str]:
         with suppress(OSError, ValueError), open(f"/proc/{process.pid}/environ", "rb") as file:
             for variable in file.read().split(b"\0"):
                 if variable.startswith(b"SSH_CONNECTION="):
-                    _client, _client_port, address, port = variable.decode().split()
-                    return address, port
+                    client, client_port, address, port = variable.decode().partition("=")[2].split()
+                    return _before_translation((client, int(client_port)), (address, int(port)))
         process = read_process(process.parent)
     return "", ""
+
+
+def _before_translation(client: tuple[str, int], server: tuple[str, int]) -> tuple[str, str]:
+    """Return the address and port that a client has used, if a rule such as ``REDIRECT`` has changed them."""
+    with suppress(NetfilterError, ValueError):
+        flows = list_flows(str(family_of(server[0])), ip_address(client[0]).packed)
+        server = next((flow.destination for flow in flows
+                       if (flow.reply_source, flow.reply_destination) == (server, client)), server)
+    return server[0], str(server[1])

@@ -78,6 +78,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         if writes:
             raise NetfilterError(warning.evidence)
         context.warnings.append(warning)
+        return summarize()._replace(obstacle=warning.evidence if changed else "")
     if not writes:
         return summarize()
     before_write()
@@ -120,6 +121,9 @@ def about_others(others: Sequence[OtherProgram], consequence: str = "") -> Findi
     running = tuple(dict.fromkeys(program.name for program in others if program.is_process))
     advice = "Stop it first, or set takeover: true" if running else (
         "Stop it first if it still runs. Then set takeover: true")
+    if "kube-proxy" in running:
+        advice = ("To replace it, hand over to the role follow with the options that kube-proxy has: see "
+                  "docs/follow.md. Only if it writes no rules, set takeover: true")
     return Finding(OTHER_PROGRAM, WARNING, "", running, len(running),
                    f"{describe(others)}. {consequence or advice}.", "")
 

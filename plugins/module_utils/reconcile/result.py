@@ -27,6 +27,8 @@ SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
 #: And ``RunResult.removes_all`` and ``RunResult.lockouts``.
 REMOVES_ALL, LOCKOUTS = "nodenet_removes_all", "nodenet_lockouts"
+#: And ``RunResult.obstacle``.
+OBSTACLE = "nodenet_obstacle"
 #: The subject of a lockout that can be neither shown nor ruled out.
 UNKNOWN_LOCKOUT = "ansible-port"
 #: In the steps of the roles and of apply: the floating IPs of a node before and after the run.
@@ -85,6 +87,8 @@ class RunResult(NamedTuple):
     removes_all: bool = False
     #: In check mode: the result of ``check_lockout``.
     lockouts: Mapping[str, str] = {}
+    #: In check mode: the error with which a real run would fail, because another program manages the rules.
+    obstacle: str = ""
     #: See ``HELD_ADDRESSES``.
     held_addresses: Sequence[Sequence[str]] = ()
     #: The result of that function in ``cluster/versions.py``.
@@ -108,7 +112,7 @@ class RunResult(NamedTuple):
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
                   REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts,
-                  OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp}
+                  OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp, OBSTACLE: self.obstacle}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:

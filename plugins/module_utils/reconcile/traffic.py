@@ -28,6 +28,8 @@ ALL_DESTINATIONS = sys.maxsize
 EMPTY_POOLS = "empty pools"
 #: The fact of a node state which says that floating IPs come from proposed Pods, which have no routes yet.
 HAS_PROPOSED_PODS = "has proposed pods"
+#: The fact of a node state that has ``RulesChange.last_rules`` by module.
+LAST_RULES = "last rules"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 
@@ -53,6 +55,7 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(
         empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS)))
+    change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()))
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):

@@ -21,6 +21,7 @@ PRECONDITIONS = {
     "reboot": lambda node: node.is_up,
     # kube-proxy notices a flush only after 30 seconds. The healing of the previous release is not under test.
     "flush": lambda node: node.is_up and not node.has_kube_proxy and not node.is_old,
+    "repair": lambda node: node.is_up and not (node.has_kube_proxy or node.follower),
     "heal": lambda node: node.is_up and node.is_flushed,
     "follow": lambda node: node.is_up and (node.follower != "running" or node.is_old),
     "kill_follower": lambda node: node.is_up and node.follower == "running",

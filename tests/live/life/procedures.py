@@ -5,6 +5,11 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
+
+from live.life.world import demand
+from support.generators.random_windows import node_port
+
 
 class Procedures:
     """Each public method is a step."""
@@ -25,6 +30,18 @@ class Procedures:
         events.stop_kube_proxy(host)
         self._world.check_following()
         self._windows.rollback()
+
+    def repair(self, host):
+        """Flush the rules of the last run, and repeat that run with the gate on. Processes have the node ports."""
+        world, node = self._world, self._world.model.nodes[host]
+        self._windows.write("role", limit=[host], accept="no_gate", again=False)
+        self._events.flush(host)
+        with ExitStack() as listeners:
+            for name, service in world.model.settings.services.items():
+                listeners.enter_context(world.machines[host].network.listen("", node_port(name, service["node_port"])))
+            run = world.run("site.yml", f"--limit={host}")
+        demand(not run.code, 2, "the gate refuses to restore the rules of the last run")
+        world.model.write(host, node.stored, has_guard=False)
 
     def release_in_outage(self, host):
         """Run the role of a new release while no follower reaches the API. It restarts at least that of ``host``."""

@@ -81,13 +81,13 @@ def next_step(chance, model, windows, last):
 def _weights(model, windows, last):
     weights = {**dict.fromkeys(PRECONDITIONS, 2), "leave": 1, "join": 8, "up": 16, "let_in": 4, "lock_out": 4,
                "stop_kube_proxy": 12, "heal": 6, "edit": 16, "review": 4, "write": 12, "rollback": 3, "verify": 2,
-               "null": 3, "other_controller": 1}
+               "repair": 8, "null": 3, "other_controller": 1}
     if last.name in ("begin", "start_kube_proxy"):
         weights.update(roll_back_handover=16)
     elif last.name in ("follow", "roll_back_handover"):
         weights.update(release_in_outage=24)
     if model.null:
-        weights.update(null=0, verify=0, roll_back_handover=0, release_in_outage=0,
+        weights.update(null=0, verify=0, roll_back_handover=0, release_in_outage=0, repair=0,
                        value_returns=4 if last.name == "null" else 40)
     if last.name in ("edit", "join", "null", "down", "stop_kube_proxy", "other_controller"):
         weights.update(edit=4, review=8 if windows.last_review else 40, write=30)

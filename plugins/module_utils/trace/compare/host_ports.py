@@ -10,11 +10,12 @@ from collections.abc import Iterable, Iterator
 from ...netfilter.rules.addresses import family_of
 from ...netfilter.sockets import Listener
 from ..evaluate.rule_set import RuleSet
-from ..model.ranges import Ranges, contains, intersect, subtract
+from ..model.ranges import Ranges, contains, intersect, single, subtract, union
 from ..model.rules import ACCEPT, UNKNOWN
 from ..model.values import network_ranges, protocol_number
+from .affected import Destination
 from .classes import Outcome, Shares
-from .difference import TrafficChange
+from .difference import TrafficChange, compare_traffic
 from .effects import TOLERANCE
 from .losses import Failure, Part
 from .traffic import RulesChange
@@ -28,7 +29,7 @@ def displaced_listeners(change: TrafficChange, rules: RulesChange) -> Iterator[t
     packets = change.who.packets
     if not intersect(packets.destination, rules.before.local):
         return
-    if _direct_share(change.after) > _direct_share(change.before) - TOLERANCE:
+    if not _loses_share(change, rules):
         return
     for listener in rules.surroundings.listeners:
         if not contains(packets.destination_port, listener.port):
@@ -36,8 +37,10 @@ def displaced_listeners(change: TrafficChange, rules: RulesChange) -> Iterator[t
         own = _addresses_of(listener, rules.before)
         addresses = intersect(own, packets.destination)
         is_endpoint = any(_leads_to(outcome, own, listener.port) for outcome in change.after)
-        if addresses and contains(packets.protocol, protocol_number(listener.protocol)) and not is_endpoint:
-            yield listener, addresses
+        if not addresses or not contains(packets.protocol, protocol_number(listener.protocol)) or is_endpoint:
+            continue
+        if newly_taken := subtract(addresses, _taken_by_last_run(change, rules, listener, addresses)):
+            yield listener, newly_taken
 
 
 def displaced_parts(change: TrafficChange, rules: RulesChange) -> list[Part]:
@@ -53,9 +56,27 @@ def displaced_ports(changes: Iterable[TrafficChange], rules: RulesChange) -> lis
     return [f"{port}/{protocol}" for port, protocol in sorted(ports)]
 
 
-def _direct_share(shares: Shares) -> float:
-    return sum(share for outcome, share in shares.items()
-               if outcome.verdict in (ACCEPT, UNKNOWN) and not outcome.address)
+def _loses_share(change: TrafficChange, rules: RulesChange) -> bool:
+    """Return whether fewer connections get to a process of the node."""
+    local = rules.before.local if rules.follows_redirects else ()
+    ports = {outcome.port for outcome in change.before if intersect(outcome.address, local)}
+
+    def arriving(shares: Shares) -> float:
+        # The address after a redirect depends on the interface, and each address has a share of its own.
+        return min(1, sum(share for outcome, share in shares.items() if outcome.verdict in (ACCEPT, UNKNOWN)
+                          and (not outcome.address or (outcome.port in ports and intersect(outcome.address, local)))))
+
+    return arriving(change.after) <= arriving(change.before) - TOLERANCE
+
+
+def _taken_by_last_run(change: TrafficChange, rules: RulesChange, listener: Listener, addresses: Ranges) -> Ranges:
+    """Return the addresses at which a listener gets connections only because the rules of the last run are gone."""
+    destination = Destination(addresses, single(protocol_number(listener.protocol)), single(listener.port))
+    return union(restored.who.packets.destination for read in rules.last_rules for last in read()
+                 if last.family == rules.before.family
+                 for restored in compare_traffic(rules.before, last, destinations=[destination]).changes
+                 if restored.from_node == change.from_node and _loses_share(restored, rules)
+                 and not any(_leads_to(outcome, rules.before.local, listener.port) for outcome in restored.after))
 
 
 def _leads_to(outcome: Outcome, addresses: Ranges, port: int) -> bool:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, TypedDict
 
 from ..evaluate.rule_set import RuleSet
@@ -49,6 +49,10 @@ class RulesChange(NamedTuple):
     pools: Pools | None = None
     #: The only destinations to compare. None stands for all that the change affects.
     destinations: Sequence[Destination] | None = None
+    #: For each module, a function that returns the node's rules as its last run would leave them.
+    last_rules: Sequence[Callable[[], Sequence[RuleSet]]] = ()
+    #: Whether the listeners stand for ports from which a rule may lead to a process of the node.
+    follows_redirects: bool = False
 
 
 class _UnlistedChanges(TypedDict, total=False):

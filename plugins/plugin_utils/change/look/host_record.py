@@ -86,6 +86,8 @@ class HostRecord:
     results: dict[str, StepResult] = field(default_factory=dict)
     #: The outlook, if the last execution has returned it.
     outlook: dict[str, Any] | None = None
+    #: Whether that execution, in a real run, has found that a later step would lock Ansible out.
+    locks_out: bool = False
     #: The ``judged_digest`` of the options of each module that the next verdict covers.
     judged: dict[str, str] = field(default_factory=dict)
     #: The same after a verdict has let the host write.

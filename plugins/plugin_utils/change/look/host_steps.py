@@ -89,10 +89,10 @@ class HostSteps:
         self._module_options, self._outlook_request = module_options, outlook_request
         self._outcomes: list[dict[str, Any]] = []
 
-    def look(self, is_check: bool) -> None:
+    def look(self, is_check: bool, finds_lockouts: bool) -> None:
         """Get the results of all steps, and write nothing. A step without a result reports its error later."""
         try:
-            self._execute(self._guesses(self._record.steps), is_check, writes_first=False)
+            self._execute(self._guesses(self._record.steps), is_check, False, finds_lockouts)
         except AnsibleActionFail:
             return
 
@@ -148,7 +148,8 @@ class HostSteps:
         arguments: dict[str, Any] = {"state": "forgotten", "modules": []} if step == STORED else {"state": "gathered"}
         return Options({**arguments, "state_dir": variables.read("node_state_dir")}, {"state_dir": "node_state_dir"})
 
-    def _execute(self, options: dict[str, Options], is_check: bool, writes_first: bool) -> dict[str, Any]:
+    def _execute(self, options: dict[str, Options], is_check: bool, writes_first: bool,
+                 finds_lockouts: bool = False) -> dict[str, Any]:
         """Put the results of one execution into the record. Return its failure, if it has one."""
         if not options:
             return {}
@@ -159,7 +160,7 @@ class HostSteps:
             requests = self._requests(action, options)
             steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
                      for step, request in requests.items()]
-            arguments = {"steps": steps, "writes_first": writes_first,
+            arguments = {"steps": steps, "writes_first": writes_first, "finds_lockouts": finds_lockouts,
                          "outlook": self._for_outlook(requests) if is_check else None}
             outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
         finally:
@@ -167,7 +168,7 @@ class HostSteps:
         if outcome.get("failed"):
             return outcome
         self._outcomes.append(outcome)
-        self._record.outlook = outcome["outlook"]
+        self._record.outlook, self._record.locks_out = outcome["outlook"], outcome["locks_out"]
         for warning in outcome["warnings_before_write"]:
             Display().warning(printable(f"{self._record.host}: {warning}"))
         for step, result in outcome["step_results"].items():

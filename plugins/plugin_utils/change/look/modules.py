@@ -16,7 +16,7 @@ from ansible.utils.display import Display
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
-from ....module_utils.reconcile.result import CAUSES, edits_in
+from ....module_utils.reconcile.result import CAUSES, OBSTACLE, edits_in
 from ...common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import remove_sent_files, task_of
@@ -162,12 +162,17 @@ class NodeModules:
             self.record.steps = [*steps, GUARD_STATUS]
             self.look_at_steps(demands, is_check=True)
         self.record.save()
+        for module, known in self.record.results.items():
+            # The next task would set sysctls.
+            if OBSTACLE in known.result and not task_of(self.action).check_mode:
+                return {"failed": True, "refused": True,
+                        "msg": f"{module}: {self.options(module).name_variables(known.result[OBSTACLE])}"}
         return self.with_ansible_fields({})
 
-    def look_at_steps(self, demands: Demands, is_check: bool) -> None:
+    def look_at_steps(self, demands: Demands, is_check: bool, finds_lockouts: bool = False) -> None:
         """Put the results of the record's steps into it, and write nothing."""
         self._demands = demands
-        self._steps.look(is_check)
+        self._steps.look(is_check, finds_lockouts)
 
     def run(self, demands: Demands) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield each module with its result. An error is a failed result, and a lost connection ends the list."""

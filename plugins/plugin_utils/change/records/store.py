@@ -64,6 +64,8 @@ class ReviewStore:
     replaced_plans: list[str] = field(default_factory=list)
     #: The floating IPs that move between hosts, by the verdict of apply about all of them.
     taken_over: list[str] = field(default_factory=list)
+    #: The hosts of its running batch that have refused a lockout.
+    locked_out: list[str] = field(default_factory=list)
     #: The hosts of apply, if their batches do not follow the inventory.
     order: list[str] = field(default_factory=list)
     #: What real connections leave out: ``accepted`` and ``moving`` of a ``TrialSet``.
@@ -165,6 +167,7 @@ def begin_review(review: str) -> None:
     """Forget what an earlier run of the same playbook has found. One command can have several."""
     with ReviewStore.locked() as store:
         store.taken_over, store.order, store.accepted_breaks, store.moving = [], [], [], []
+        store.locked_out = []
         shutil.rmtree(_folder() / review, ignore_errors=True)
 
 

@@ -70,6 +70,8 @@ class Fleet:
     equal_rules: dict[str, str] = field(default_factory=dict)
     #: The hosts by warning, for those of ``warnings`` that matter only if rules are written.
     idle_warnings: dict[str, list[str]] = field(default_factory=dict)
+    #: The hosts on which a write would fail, because another program manages the rules.
+    unwritable: list[str] = field(default_factory=list)
     #: The number of hosts that ``--limit`` has left out.
     beyond_limit: int = 0
     expectations: list[CheckedExpectation] = field(default_factory=list)
@@ -126,6 +128,8 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
+        if any(module.has_obstacle for module in modules):
+            fleet.unwritable.append(host)
         alone[host] = _of_one_host(host, modules, record.joint)
         _add_to_group(fleet, groups, host, modules, record.joint)
     fleet.groups = sort_groups(groups.values())

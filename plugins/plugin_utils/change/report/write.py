@@ -14,7 +14,7 @@ from ....module_utils.stored.formats import PLAN
 from ...common.cluster.file import load_items
 from ...common.files import write_private
 from ...common.report.earlier_files import PLAN_REPORT
-from ...common.report.output import print_report
+from ...common.report.output import print_report, show
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
 from ..pin.objects import fixed_part
@@ -56,7 +56,11 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     fleet.beyond_limit = snapshot.get("beyond_limit", 0)
     if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
-    return report_fleet(fleet, arguments, dest)
+    report = report_fleet(fleet, arguments, dest)
+    if HAS_SETTINGS in snapshot and dest and not fleet.unwritable:
+        show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
+                       "nodenet_plan"))
+    return report
 
 
 def _planned(host: str, error: str) -> HostChanges:
@@ -100,7 +104,8 @@ def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]
 
 
 def _pin(fleet: Fleet, paths: Mapping[str, str]) -> str:
-    return pin_option(paths["plan_json"]) if paths and fleet.changed_hosts and not fleet.failed else ""
+    is_writable = fleet.changed_hosts and not (fleet.failed or fleet.unwritable)
+    return pin_option(paths["plan_json"]) if paths and is_writable else ""
 
 
 def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:

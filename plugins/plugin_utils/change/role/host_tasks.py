@@ -17,7 +17,7 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.commands.module_exit import LOST_VALUE
+from ....module_utils.commands.module_exit import STOPS_ROLE
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
 from ...common.runtime.private_names import play_id, task_of
@@ -98,15 +98,19 @@ class HostReview:
         has_modules = bool(role.names()) or not record.are_steps_known
         if has_modules or record.steps:
             self._prepare(role, has_modules)
-        role.look_at_steps(role.demands(is_look=True), self._is_check)
+        role.look_at_steps(role.demands(is_look=True), self._is_check, self._seeks_lockouts(role))
         changing = [name for name in role.names()
                     if name not in record.results or record.results[name].result.get("changed")]
         if has_modules and not role.is_removal:
             warn_about_window_variables(role.variables, bool(changing), role.is_plan_given, role.is_guarded)
         if self._is_check:
             return role.with_ansible_fields({"is_check": True})
-        changes_under_gate = role.needs_verdict and bool(changing)
+        changes_under_gate = record.locks_out or (role.needs_verdict and bool(changing))
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
+
+    def _seeks_lockouts(self, role: RoleSteps) -> bool:
+        """Without a verdict, only the host itself would refuse. Ansible may reach it through one that writes."""
+        return len(self._hosts("ansible_play_hosts")) > 1 and not (self._is_check or role.needs_verdict)
 
     def _prepare(self, role: RoleSteps, has_modules: bool) -> None:
         finish_earlier_uses(play_id(self._play), waits=self._is_check)
@@ -120,7 +124,7 @@ class HostReview:
         """Return the result of a real run's look. ``judges``: whether the host needs a verdict before it writes."""
         record = self._record
         for step, known in record.results.items():
-            if known.result.get(LOST_VALUE):
+            if known.result.get(STOPS_ROLE):
                 return {"failed": True, "msg": f"{step}: {error_of(known.result)}"}
         marker = marker_of(record.review)
         if judges:

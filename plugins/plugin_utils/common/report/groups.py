@@ -24,6 +24,7 @@ from ....module_utils.reconcile.result import (
     CAUSES,
     LEFT_NODES,
     LOCKOUTS,
+    OBSTACLE,
     REMOVES_ALL,
     RUNNING_PROGRAMS,
     SAME_OBJECTS,
@@ -81,6 +82,8 @@ class ModuleResult:
     removes_all: bool = False
     #: Whether it has used the objects of the follower.
     is_followed: bool = False
+    #: Whether a real run would fail, because another program manages the rules.
+    has_obstacle: bool = False
     #: How a Service or a floating IP would lock Ansible out, by subject.
     lockouts: Mapping[str, str] = field(default_factory=dict)
     #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
@@ -214,7 +217,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
         removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
-        is_followed=bool(result.get("followed")),
+        is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 
 

@@ -159,12 +159,43 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
         run = site.review().ok()
         assert ("the rules on node[1-2] equal those of the running kube-proxy. Only the stored configuration would "
                 "change") in run.stdout
-        assert "2 nodes: 2 with equal rules" in run.stdout and "Stop it first" not in run.text
+        assert "2 nodes: 2 with equal rules" in run.stdout and "hand over" not in run.text
         assert all(group["changed"] for group in saved(site)["groups"])
-        assert any("Stop it first" in warning["text"] for warning in saved(site)["warnings"])
+        assert any("hand over" in warning["text"] for warning in saved(site)["warnings"])
     site.export(pod=6)
     run = site.review().ok()
-    assert "Stop it first" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
+    assert "hand over" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysctl(stack, tmp_path, way):
+    site = Site(stack, tmp_path, way)
+    host, sysctls = site.fleet.nodes["node1"], tmp_path / "sysctl.conf"
+    stack.enter_context(running("kube-proxy", host, tmp_path))
+    host.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
+    site.export(pod=6)
+    site.set(node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
+             prerequisites_sysctl_file=str(sysctls), prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    review = site.review("--limit=node1").ok()
+    assert "hand over to the role follow" in review.flat and "nodenet_plan" not in review.flat
+    assert site.is_refused("docs/follow.md. Only if it writes no rules, set node_takeover: true", "--limit=node1")
+    assert host.exec("sysctl", "-n", "net.ipv4.ip_forward") == "0\n" and not sysctls.exists()
+
+
+@pytest.mark.slow
+def test_a_node_without_pods_retires_without_a_broken_expectation(stack, tmp_path):
+    site = Site(stack, tmp_path, "role")
+    host, export = site.fleet.nodes["node2"], site.fleet.read("cluster.json")
+    host.exec("sh", "-c", "sysctl -qw net.ipv4.ip_forward=1; ip route add default via 192.0.2.1")
+    export["items"][1]["spec"] = {"podCIDRs": ["10.244.2.0/24"]}
+    site.fleet.write("cluster.json", export)
+    site.set(node_state="absent", node_expect=[{"from": "pods", "to": "shop/cart"}])
+    assert "BREAK" not in site.review("--limit=node2").ok().text
+    host.add_interface("cali1", [])
+    host.ip("route", "add", "10.244.2.7", "dev", "cali1")
+    site.review("--limit=node2").failed("BREAK")
 
 
 def shop(nodes, **changes):

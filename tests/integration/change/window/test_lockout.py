@@ -12,6 +12,7 @@ import sys
 from contextlib import ExitStack
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_input import forget_params
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile import lockout
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.harness.fleet import TOP
@@ -92,6 +93,69 @@ def test_the_recipe_of_the_guide_gets_a_node_back(host, dataplane, cause):
         assert answers(controller, ADDRESSES[0], seconds=10)
 
 
+def taken_ports(host, **options):
+    return {port for change in host.module(check=True, **options)["traffic"]["changes"] if change["loss"]
+            for port in change.get("host_ports", ["another loss"])}
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+@pytest.mark.parametrize("pod", ["10.244.1.10", "10.244.1.11"])
+def test_to_restore_the_last_run_takes_no_port_but_a_new_address_does(host, mode, pod):
+    """As with kube-vip, the second address of the node belongs to a Service."""
+    host.module(mode=mode, **inline(git("192.0.2.99", "10.244.1.10")))
+    host.exec("nft", "flush", "ruleset")
+    assert taken_ports(host, mode=mode, **inline(git(ADDRESSES[0], pod))) == {"22/tcp"}
+    options = {"mode": mode, "refuse": ["losses"], **inline(git("192.0.2.99", pod))}
+    assert "takes over port 22" in host.module(keep_reachable={"host": "192.0.2.99", "port": 22}, **options)["msg"]
+    assert host.module(keep_reachable={"host": "node1", "port": 22}, **options)["changed"]
+    assert answers(host, ADDRESSES[0]) and not answers(host, "192.0.2.99")
+
+
+def test_an_address_that_the_last_run_has_left_out_is_not_restored(host):
+    options = inline(git("192.0.2.99", "10.244.1.10"))
+    host.module(allowed_external_ips=["203.0.113.0/24"], **options)
+    host.exec("nft", "flush", "ruleset")
+    assert taken_ports(host, allowed_external_ips=["192.0.2.0/24"], **options) == {"22/tcp"}
+
+
+def test_a_floating_ip_on_the_node_is_restored_from_its_stored_configuration(host, tmp_path):
+    options = {"module": floating_ip, "mappings": [{"external": "192.0.2.99", "internal": "10.244.1.10"}],
+               "remember": True, "state_dir": str(tmp_path / "state")}
+    assert "22/tcp" in taken_ports(host, **options)
+    host.module(**options)
+    host.exec("nft", "flush", "ruleset")
+    host.run_inside(lambda: forget_params("floating_ip"))
+    assert host.module(refuse=["losses"], **options)["changed"]
+
+
+def test_a_gate_passes_an_ingress_on_the_host_network_and_a_dns_cache(host):
+    host.add_interface("dns", ["10.96.0.10/32"])
+    for chain in ("PREROUTING", "OUTPUT"):
+        host.iptables("-t", "raw", "-A", chain, "-d", "10.96.0.10", "-p", "tcp", "--dport", "53", "-j", "NOTRACK")
+    ingress = git("192.0.2.99", ADDRESSES[0], "192.0.2.12", port=80, target=80)
+    options = {"services": [ingress[0], service(ports=[{"name": "http", "port": 53}])], "refuse": ["losses"],
+               "endpoint_slices": [ingress[1], endpoint_slice("10.244.1.10", port=53)]}
+    with host.listen("", 80), host.listen("10.96.0.10", 53):
+        for _first_write_and_repair in range(2):
+            result = host.module(**options)
+            assert result["changed"], result["msg"]
+            host.exec("nft", "flush", "ruleset")
+
+
+@pytest.mark.parametrize("source", ["inventory", "session"])
+@pytest.mark.parametrize(("port", "is_refused"), [(2222, True), (2223, False)])
+def test_the_port_of_ansible_counts_before_a_redirect(host, source, port, is_refused, monkeypatch):
+    for chain, action in (("PREROUTING", "REDIRECT --to-ports 22"), ("OUTPUT", f"DNAT --to {ADDRESSES[0]}:22")):
+        host.iptables(*f"-t nat -A {chain} -p tcp --dport 2222 -j {action}".split())
+    with host.connect(ADDRESSES[0], 2222) as session:
+        if source == "session":
+            ends = session.getsockname(), (ADDRESSES[0], 22)
+            monkeypatch.setattr(lockout, "_ssh_server", lambda: lockout._before_translation(*ends))
+        result = host.module(keep_reachable={"host": ADDRESSES[0], "port": 2222 if source == "inventory" else 22},
+                             **inline(git(ADDRESSES[0], "10.244.1.10", port=port)))
+    assert ("takes over port 2222" in result.get("msg", ""), result["changed"]) == (is_refused, not is_refused)
+
+
 def add_rate_limits(host):
     """Give SSH more conditions than a comparison can evaluate."""
     for rate in range(100, 1000, 100):
@@ -131,9 +195,9 @@ def site(request, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.ci
-def test_a_lockout_is_refused_without_a_gate_until_it_is_accepted(site):
+def test_a_lockout_stops_its_batch_without_a_gate_until_it_is_accepted(site):
     site.review().failed("LOSS + Service default/git", "a process of the node loses port 22/tcp")
-    assert site.is_refused("on which Ansible reaches the node", "--limit=node1")
+    assert site.is_refused("port 22", nodenet_serial=2)
     site.write(*site.printed_option()).ok()
     assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
 

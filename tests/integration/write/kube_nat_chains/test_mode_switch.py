@@ -216,7 +216,7 @@ def test_a_running_kube_proxy_keeps_its_rules(nft_node: Node, modes: tuple[str, 
     apply(nft_node, old)
     before = rules(nft_node)
     with running("kube-proxy", nft_node, tmp_path):
-        assert "Stop it first" in nft_node.module(**CLUSTER, mode=new)["msg"]
+        assert "hand over" in nft_node.module(**CLUSTER, mode=new)["msg"]
     assert rules(nft_node) == before
 
 

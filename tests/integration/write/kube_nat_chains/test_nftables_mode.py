@@ -76,7 +76,7 @@ def test_nothing_is_written_beside_a_running_kube_proxy(nft_node: Node, tmp_path
     with running("kube-proxy", nft_node, tmp_path):
         refused = nft_node.module(**CLUSTER)
         assert refused["failed"]
-        assert "Stop it first, or set takeover: true" in refused["msg"]
+        assert "hand over" in refused["msg"]
         assert tables(nft_node) == ""
 
 

@@ -1,0 +1,51 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Computes the rules of a module's last run again. To restore them takes no port from a process of the node."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from functools import lru_cache, partial
+
+from ..agent.earlier_runs import last_configuration, read_earlier_runs
+from ..agent.last_applied import Configuration
+from ..agent.last_input import other_readable_params
+from ..netfilter.errors import NetfilterError
+from ..node_state.check_mode import CheckModeState
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import ModuleDefinition
+from ..reconcile.detection import detect_options
+from ..reconcile.run import run, run_plan
+from ..reconcile.states import ModuleOptions
+from ..reconcile.traffic import LAST_RULES
+from ..state_dir import StateDir
+from ..trace.evaluate.rule_set import RuleSet
+
+#: Only these modules translate or reject what goes to the node's own addresses.
+TAKING_PORTS = ("kube_nat_chains", "floating_ip")
+
+
+def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState) -> None:
+    """Let the comparisons on a node ask for these rules. They do so only if a process would lose a port."""
+    if definition.name in TAKING_PORTS and node.is_live:
+        node.facts.setdefault(LAST_RULES, {})[definition.name] = lru_cache(partial(_last_rules, definition, task))
+
+
+def _last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions) -> list[RuleSet]:
+    """Return all rules of each family that the last run would change now; none if its input is unknown."""
+    state_dir = StateDir(task.state_dir)
+    with suppress(NetfilterError, ValueError, KeyError, OSError):
+        stored = last_configuration(state_dir, definition.name)
+        if params := other_readable_params(replace(task, cluster=None), stored):
+            last = Configuration(definition.name, dict(params)).options_for_rerun(definition.options)
+            last = replace(last, check_mode=True)
+            context = RunContext(last, definition.tables, CheckModeState(task.lock_timeout))
+            context.with_traffic = False
+            found = detect_options(definition, last, context, read_earlier_runs(state_dir, definition.name))
+            context = context.with_options(found.run_options)
+            plans = run(context, partial(definition.build, found.params, found.objects, context)).plans
+            return [change.after for change in run_plan(plans, context).rules_changes()]
+    return []
