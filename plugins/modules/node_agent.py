@@ -15,7 +15,7 @@ author:
 description:
   - Installs the node agent, a single Python file that contains the code of the modules and runs without Ansible. It is
     copied only to nodes that do not have this version.
-  - The module installs the file only. To call it at boot and at regular intervals, use the role
+  - To call it at boot and at regular intervals, use the role
     C(metal.nodenet.persistence), or create your own systemd units or cron jobs.
   - The command C(restore) restores the rules of modules that saved their configuration with the option C(remember). If
     a guard of M(metal.nodenet.commit_guard) is armed, it rolls back the unconfirmed change instead. Run it at boot.
@@ -25,7 +25,7 @@ description:
     guard.
   - The command C(trace) shows which rules a packet meets, as M(metal.nodenet.packet_trace) does. The command C(compare)
     shows which connections the saved rules of two nodes treat differently.
-  - You can also run the commands manually. They log to standard error. The exit code is 0 if the node is in the desired
+  - The commands log to standard error. The exit code is 0 if the node is in the desired
     state, and 1 otherwise.
 options:
   state:
@@ -93,10 +93,14 @@ path:
   type: str
   sample: /var/lib/nodenet/agent/nodenet.pyz
 python:
-  description: Path of the Python interpreter that has run the module. It is new enough for the node agent.
+  description: Path of the Python interpreter that has run the module. The agent can use it.
   returned: for O(state=present)
   type: str
-  sample: /usr/bin/python3.12
+  sample: /usr/bin/python3
+launcher:
+  description: A command to put before RV(python) in a systemd unit. It finds another Python if that one is gone.
+  returned: for O(state=present)
+  type: str
 stored:
   description: The modules that had a last-applied configuration before this task.
   returned: for O(state=forgotten)

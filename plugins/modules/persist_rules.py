@@ -58,7 +58,7 @@ options:
     type: int
     default: 600
   python:
-    description: Path of the Python interpreter in the units. By default, the one that runs this module.
+    description: Path of the Python interpreter in the units. By default, they find one at each start.
     type: str
     default: ""
 extends_documentation_fragment:

@@ -9,7 +9,6 @@ import contextlib
 import hashlib
 import os
 import shutil
-import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -20,6 +19,7 @@ from ..agent.commit_confirm.confirm import finish_confirmation
 from ..agent.commit_confirm.timer import reload_systemd, remove_boot_unit
 from ..agent.installed_agent import agent_path
 from ..agent.last_applied import MODULE_ORDER
+from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..agent.lock import locked
 from ..option_table import OptionTable, option
 from ..state_dir import (
@@ -82,7 +82,7 @@ def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any
     if changed and not options.check_mode:
         with locked(state_dir, "module node_agent"):
             install(state_dir, options.agent, options.agent_sha256)
-    return {"changed": changed, "path": agent_path(state_dir), "python": sys.executable}
+    return {"changed": changed, "path": agent_path(state_dir), "python": lasting_python(), "launcher": UNIT_LAUNCHER}
 
 
 def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 import shutil
-import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from ..agent.last_applied import MODULE_ORDER
+from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..option_table import option
 from ..state_dir import FOLLOW
 from ..stored.format import StateError
@@ -84,13 +84,15 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
              warn: Callable[[str], None]) -> None:
     _change_agent(options, changes, warn)
     agent = f"{options.state_dir}/agent/nodenet.pyz"
-    command = f"{options.python or sys.executable} {agent} --state-dir {options.state_dir}"
+    command = f"{options.python or lasting_python()} {agent} --state-dir {options.state_dir}"
     if units is None:
         changes.notes.append(
             f"no systemd units are installed (service manager: {service_manager()}, persistence_units: "
             f'{options.units}). Run "{command} restore" at boot, before the kubelet starts. Run it with "heal" instead '
             f"every {options.heal_interval} seconds")
         return
+    if not options.python:
+        command = f"{UNIT_LAUNCHER} {command}"
     values = {"agent": agent, "command": command, "interval": options.heal_interval, "timeout": options.timeout}
     names = [RESTORE, *_HEALING] if options.heal else [RESTORE]
     written = {name for name in names if units.write(name, UNIT_TEXTS[name].format(**values))}

@@ -27,6 +27,7 @@ Before=kubelet.service
 Type=oneshot
 TimeoutStartSec={timeout}s
 TimeoutStopSec=10s
+SyslogIdentifier=nodenet
 ExecStart={command} restore
 
 [Install]
@@ -46,6 +47,7 @@ Type=oneshot
 # The timer does not start the next check while this one runs.
 TimeoutStartSec={timeout}s
 TimeoutStopSec=10s
+SyslogIdentifier=nodenet
 ExecStart={command} heal
 # Log the messages of the agent, but not each start and stop of this unit (every {interval} seconds).
 SyslogLevel=notice

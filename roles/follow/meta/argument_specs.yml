@@ -88,8 +88,8 @@ argument_specs:
         default: /var/lib/nodenet
       follow_python:
         description:
-          - Path of the Python interpreter that runs the service, version 3.9 or newer. By default, the interpreter that
-            Ansible uses on the node, or the newest installed one if that is older.
+          - Path of the Python interpreter that runs the service, version 3.9 or newer. By default, each start
+            uses Ansible's interpreter, or another one if that is gone or older.
         type: str
         default: ""
       follow_service_manager:

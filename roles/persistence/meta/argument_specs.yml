@@ -49,8 +49,8 @@ argument_specs:
         version_added: 0.3.0
       persistence_python:
         description:
-          - Path of the Python interpreter that runs the agent, version 3.9 or newer. By default, the interpreter that
-            Ansible uses on the node, or the newest installed one if that is older.
+          - Path of the Python interpreter that runs the agent, version 3.9 or newer. By default, each start
+            uses Ansible's interpreter, or another one if that is gone or older.
         type: str
         default: ""
       persistence_unit_dir:

@@ -19,6 +19,7 @@ from ...netfilter.errors import NetfilterError, ToolError
 from ...netfilter.kernel.process import find_tool, run_tool, start_detached
 from ...state_dir import LOG, StateDir, write_atomically
 from ...stored.format import StateError
+from ..launcher import LAUNCHER, UNIT_LAUNCHER
 from .guard import ARMED, ArmedGuard
 
 SYSTEMD = "systemd"
@@ -40,7 +41,8 @@ Before=kubelet.service
 
 [Service]
 Type=oneshot
-ExecStart={python} {agent} --state-dir {state_dir} restore
+SyslogIdentifier=nodenet
+ExecStart={launcher} {python} {agent} --state-dir {state_dir} restore
 
 [Install]
 WantedBy=multi-user.target
@@ -68,7 +70,7 @@ def start(state_dir: StateDir, armed: ArmedGuard) -> None:
         run_tool([find_tool("systemd-run") or "systemd-run", f"--unit={_unit(armed.run_id)}",
                   f"--on-startup={_seconds_after_startup(remaining)}", f"--on-active={math.ceil(remaining)}",
                   "--timer-property=AccuracySec=1s", "--property=Restart=on-failure",
-                  "--property=RestartSec=5s", "--collect", *argv])
+                  "--property=RestartSec=5s", "--property=SyslogIdentifier=nodenet", "--collect", *LAUNCHER, *argv])
     else:
         start_detached([*argv, "--deadline", repr(armed.deadline)], state_dir.file(LOG))
 
@@ -116,7 +118,8 @@ def _python() -> str:
 
 def _write_boot_unit(state_dir: StateDir, agent: str) -> None:
     text = _BOOT_UNIT_TEXT.format(armed=_escape(state_dir.file(*ARMED)), state_dir=_escape(state_dir.path),
-                                  python=_escape(_python(), "the Python interpreter"), agent=_escape(agent))
+                                  python=_escape(_python(), "the Python interpreter"), agent=_escape(agent),
+                                  launcher=UNIT_LAUNCHER)
     folder = os.path.join(_UNITS, _WANTS)
     try:
         os.makedirs(folder, mode=0o755, exist_ok=True)
