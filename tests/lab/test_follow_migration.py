@@ -178,7 +178,8 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
         results = [client.stop() for client in clients]
     print(results)
     assert all(succeeded and not failed for succeeded, failed, _errors in results)
-    assert all(node.run("test", "-e", "/var/lib/nodenet").returncode for node in lab.nodes.values())
+    assert all(node.run("test", "-e", path).returncode for node in lab.nodes.values()
+               for path in (_FOLDER, "/var/lib/nodenet/applied/kube_nat_chains.json"))
     _wait_for_ports(lab, "kube-proxy")
 
 

@@ -89,6 +89,10 @@ def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) 
     if not state_dir.exists():
         return {"changed": False}
     _check_no_guard(state_dir)
+    if of_calico := [module for module in _stored_modules(state_dir) if module != "kube_nat_chains"]:
+        warn(f"without the node agent, any remaining rules of {', '.join(of_calico)} are lost at the next reboot or "
+             "flush. kube-proxy writes neither the masquerading of pools nor floating IPs. If the node needs these "
+             "rules and has no Felix, apply them again")
     if not check_mode:
         with locked(state_dir, "module node_agent"):
             _check_no_guard(state_dir)
@@ -108,8 +112,7 @@ def _forget(state_dir: StateDir, modules: Sequence[str], check_mode: bool) -> di
     with locked(state_dir, "module node_agent") if writes else contextlib.nullcontext():
         if writes:
             finish_confirmation(state_dir)
-        stored = [module for module in MODULE_ORDER
-                  if any(state_dir.exists(folder, module + ".json") for folder in (APPLIED, PENDING))]
+        stored = _stored_modules(state_dir)
         selected = [module for module in stored if module in modules]
         reason = _reason_to_keep(state_dir) if selected else ""
         forgotten = [] if reason else selected
@@ -119,6 +122,11 @@ def _forget(state_dir: StateDir, modules: Sequence[str], check_mode: bool) -> di
     return {"changed": bool(forgotten), "stored": stored, "kept_because": reason,
             "remaining": [module for module in stored if module not in forgotten],
             "installed": os.path.exists(agent_path(state_dir))}
+
+
+def _stored_modules(state_dir: StateDir) -> list[str]:
+    return [module for module in MODULE_ORDER
+            if any(state_dir.exists(folder, module + ".json") for folder in (APPLIED, PENDING))]
 
 
 def _reason_to_keep(state_dir: StateDir) -> str:
