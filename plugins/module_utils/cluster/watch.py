@@ -49,6 +49,8 @@ class WatchOptions(NamedTuple):
     checks_version: bool = False
     #: Takes the reason for which the objects may not be those that Calico reads.
     warn: Callable[[str], None] | None = None
+    #: Called if the server does not know the kind. Returns True if that is no failure.
+    accept_unserved: Callable[[], bool] | None = None
 
 
 class Receiver(Protocol):
@@ -150,7 +152,9 @@ class Watcher:
         # Balancers cut quiet watches, and no change is lost by that. The short watch that follows must succeed.
         if isinstance(error, (_Expired, ConnectionCut)) and not was_failing:
             return random.uniform(0, _FIRST_DELAY)
-        self._receiver.failed(str(error) or type(error).__name__)
+        accept = self._options.accept_unserved
+        is_accepted = isinstance(error, ApiError) and error.status == 404 and accept is not None and accept()
+        self._receiver.failed("" if is_accepted else str(error) or type(error).__name__)
         if isinstance(error, ListRefused):
             return max(error.retry_after, _FIRST_DELAY)
         wait, self._delay = self._delay * random.uniform(1, 2), min(self._delay * 2, self._options.last_delay)

@@ -56,14 +56,15 @@ class ObjectsInForce:
 
     def answer(self, module: str, with_objects: bool) -> FollowerAnswer:
         """Return the response for a module whose kinds are watched."""
-        kinds = [kind for kind in KINDS[module] if kind in self._store.collections]
+        collections = self._store.collections
+        kinds = [kind for kind in KINDS[module] if kind in collections]
         problem, is_complete = self._problem(kinds), self._store.is_complete(kinds)
         state = FollowerState.CURRENT if is_complete else FollowerState.LOADING
         objects = None
         if with_objects and is_complete:
             known = self._objects.get(module) or self._store.current()
-            objects = {kind: [item for items in known[kind].values() for item in items]
-                       for kind in kinds if kind in known}
+            objects = {kind: [item for items in known.get(kind, {}).values() for item in items]
+                       for kind in kinds if kind in known or collections[kind].is_unserved}
         return FollowerAnswer(FollowerState.OUTDATED if problem else state, problem, objects,
                               self._sources.get(module, ""))
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
 from ...cluster.input import ClusterFile, node_name_of, read_input
@@ -90,6 +91,21 @@ def applied_objects(configurations: Sequence[Configuration], log: Callable[[str]
             except (ValueError, KeyError, TypeError) as error:
                 log(f"warning: the cluster file that was applied last cannot be read: {error}")
     return []
+
+
+def is_applied_kind(kind: str, configurations: Iterable[Configuration]) -> bool:
+    """Return whether a module may have rules from objects of a kind in its cluster file."""
+    return any(kind in _kinds_in(applied.params["cluster"]) for applied in configurations
+               if applied.params and follows_cluster(applied) and kind in KINDS[applied.module])
+
+
+@lru_cache(maxsize=len(KINDS))
+def _kinds_in(path: str) -> frozenset[str]:
+    """Return the kinds that have objects in a stored cluster file, which never changes; all if it cannot be read."""
+    try:
+        return frozenset(item["kind"] for item in read_input(ClusterFile(path), []))
+    except (ValueError, KeyError, TypeError):
+        return frozenset(RESOURCES)
 
 
 def _has_workload_endpoints(params: Params) -> bool:

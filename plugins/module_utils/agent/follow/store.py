@@ -101,9 +101,10 @@ class Store:
             return self.current(), times
 
     def current(self) -> Objects:
-        """Return all objects."""
+        """Return all objects. A kind that the server does not know was not read, so it is left out."""
         with self.changed:
-            return {kind: collection.by_namespace() for kind, collection in self.collections.items()}
+            return {kind: collection.by_namespace() for kind, collection in self.collections.items()
+                    if not collection.is_unserved}
 
     def request_update(self) -> None:
         """Cause an update although no object has changed."""
@@ -130,6 +131,8 @@ class Collection:
         #: Since when and why the objects may be outdated.
         self.problem: tuple[float, str] | None = None
         self.loss: Loss | None = None
+        #: Whether the cluster must have the kind, as when it has had it before. Otherwise, whether it lacks the kind.
+        self.is_required = self.is_unserved = False
         self._store = store
         self._kind = kind
         #: By namespace and name.
@@ -165,6 +168,7 @@ class Collection:
         """Take a complete list. Raises ``ListRefused`` if too many of the known objects are missing."""
         found = _by_name(_without_time(item) for item in items if item["kind"])
         with self._store.changed:
+            self.require()
             self._check_loss(found)
             node = self.own_node()
             if node is not None and self._store.node_name not in found.get("", {}):
@@ -204,6 +208,22 @@ class Collection:
                 self._store.note_change(self._kind)
                 if not items:
                     del self._items[namespace]
+
+    def require(self) -> None:
+        """Note that the objects are outdated from now on if the server does not know the kind."""
+        with self._store.changed:
+            self.is_required = True
+            if self.is_unserved:
+                self.complete = self.is_unserved = False
+
+    def accept_unserved(self) -> bool:
+        """Let updates go on without this kind, unless it is required. Return whether they do."""
+        with self._store.changed:
+            if not self.is_required and not self.is_unserved:
+                self._store.log(f"{self._kind}: the cluster does not have this kind")
+                self.complete = self.is_unserved = True
+                self._store.note_change(self._kind)
+            return self.is_unserved
 
     def failed(self, message: str) -> None:
         """Take the reason for which the objects may be outdated; an empty text if they are not any more."""

@@ -14,7 +14,7 @@ from ...cluster.listing import Resource
 from ...cluster.watch import Watcher, WatchOptions
 from ..last_applied import Configuration
 from .followed import FollowedObjects
-from .resources import SERVICE_RESOURCES, applied_objects, needed_resources
+from .resources import SERVICE_RESOURCES, applied_objects, is_applied_kind, needed_resources
 from .store import Store
 
 
@@ -39,13 +39,16 @@ class Watches:
                 ended.set()
                 if kind in needed:
                     with self._store.changed:
-                        self._start(needed[kind], self._store.collections[kind].items())
+                        self._start(needed[kind], self._store.collections[kind].items(), configurations)
                     self.resumed.add(kind)
                 else:
                     del self._running[kind]
                     self._store.remove(kind)
                     self.resumed.discard(kind)
             self.add(list(needed.values()), configurations)
+            for kind, collection in self._store.collections.items():
+                if not collection.is_required and is_applied_kind(kind, configurations):
+                    collection.require()
 
     def add(self, resources: Sequence[Resource], configurations: Sequence[Configuration]) -> None:
         """Start to watch these resources, unless their kinds are watched already."""
@@ -57,11 +60,17 @@ class Watches:
             self.resumed.update(resource.kind for resource in missing if resource.kind in followed)
             for resource in missing:
                 kind = resource.kind
-                self._start(resource, followed.get(kind, [item for item in applied if item["kind"] == kind]))
+                self._start(resource, followed.get(kind, [item for item in applied if item["kind"] == kind]),
+                            configurations)
 
-    def _start(self, resource: Resource, known: Sequence[dict[str, Any]]) -> None:
+    def _start(self, resource: Resource, known: Sequence[dict[str, Any]],
+               configurations: Sequence[Configuration]) -> None:
         ended = threading.Event()
         self._running[resource.kind] = resource, ended
-        watcher = Watcher(ApiClient(self._access), resource, self._store.add(resource.kind, known),
-                          WatchOptions(checks_version=True, warn=self._log))
+        collection = self._store.add(resource.kind, known)
+        if (not resource.has_calico_groups or resource.kind in self.resumed
+                or is_applied_kind(resource.kind, configurations)):
+            collection.require()
+        watcher = Watcher(ApiClient(self._access), resource, collection,
+                          WatchOptions(checks_version=True, warn=self._log, accept_unserved=collection.accept_unserved))
         threading.Thread(target=watcher.run, args=(ended.wait,), daemon=True, name=resource.kind).start()
