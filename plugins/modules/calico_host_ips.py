@@ -14,7 +14,7 @@ author:
   - the metal.nodenet authors (!UNKNOWN)
 description:
   - Creates the IP sets C(cali40this-host) and C(cali60this-host) with the local addresses of the node. Addresses of pod
-    interfaces are not included.
+    interfaces are not included. Link-local addresses of veths on a bridge are neither added nor removed.
   - With O(forward_check=true), the module also creates the chain C(cali-forward-check) in the table filter, which Felix
     uses on nodes with kube-proxy in IPVS mode, and the chain C(cali-set-endpoint-mark) if it does not exist. The module
     adds no jump to C(cali-forward-check). Felix does this when it starts. Without the other chains of Felix, the chain
@@ -29,7 +29,7 @@ extends_documentation_fragment:
 options:
   workload_prefixes:
     description:
-      - Prefixes of the names of pod interfaces. Addresses of these interfaces are not included.
+      - Prefixes of the names of pod interfaces.
       - Detected by default, from C(interfacePrefix).
     type: list
     elements: str
@@ -43,7 +43,7 @@ options:
   addresses:
     description:
       - Local addresses of the node and their interfaces. By default, the module reads them from the kernel.
-      - Required for O(state=rendered), which reads nothing from a node.
+      - Required for O(state=rendered).
     type: list
     elements: dict
     suboptions:

@@ -36,7 +36,7 @@ def contradictions(module: ModuleDefinition[ModuleOptions], detection: Detection
             yield (f"the last-applied configuration of {module.name} on this node still has the rules that this task "
                    f"removes. {_restorer(is_followed)}. Set remember: true to remove them from it, too.")
         return
-    if not options.remember and _has_other_rules(module, detection, context, stored, new):
+    if not options.remember and has_other_rules(module, detection, context, stored, new):
         yield (f"the last-applied configuration of {module.name} on this node has other rules than this task. "
                f"{_restorer(is_followed)}. Set remember: true to replace it with that of this task.")
     left_out = sorted(stored.families().difference(options.families)) if options.families else []
@@ -51,8 +51,8 @@ def _restorer(is_followed: bool) -> str:
     return "The node agent restores them after a reboot, or as early as its next check for a flush"
 
 
-def _has_other_rules(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,
-                     stored: Configuration, new: Configuration) -> bool:
+def has_other_rules(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,
+                    stored: Configuration, new: Configuration) -> bool:
     """Return True if the two configurations have different desired states in a family that both manage.
 
     The changes of the run do not tell: after a flush, equal configurations change rules, and different ones may not.

@@ -188,6 +188,11 @@ def input_for_check(state_dir: StateDir, module: str, node: NodeState, read_at: 
 
 def with_stored_cluster(task: ModuleOptions, stored: Configuration, state_dir: StateDir) -> ModuleOptions:
     """Return the options of a followed run with the node's cluster file, so that a newer one is no change."""
-    if stored.cluster_sha256 is None or not os.path.exists(path := cluster_copy(state_dir, stored.cluster_sha256)):
-        return task
-    return replace(task, cluster=path, cluster_sha256=stored.cluster_sha256)
+    path = stored_cluster(stored, state_dir)
+    return replace(task, cluster=path, cluster_sha256=stored.cluster_sha256) if path else task
+
+
+def stored_cluster(stored: Configuration, state_dir: StateDir) -> str | None:
+    """Return the path of a configuration's cluster file; None if the node does not have it."""
+    path = stored.cluster_sha256 and cluster_copy(state_dir, stored.cluster_sha256)
+    return path if path and os.path.exists(path) else None

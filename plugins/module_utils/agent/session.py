@@ -28,14 +28,17 @@ from ..stored.formats import LAST_APPLIED
 from . import last_applied
 from .commit_confirm import guard, later_changes
 from .commit_confirm.confirm import finish_confirmation
-from .contradictions import contradictions
+from .contradictions import contradictions, has_other_rules
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
 from .entry_records import read_record, record_entries
+from .follow.resources import follows_cluster
 from .followed_input import (
     FollowedInput,
     followed_input,
     input_for_check,
+    is_followed_node,
     may_be_followed,
+    stored_cluster,
     wait_for_follower,
     with_stored_cluster,
 )
@@ -316,10 +319,25 @@ class _Session:
         configuration, cluster_file = last_applied.refer_to_copy(self._state_dir, configuration)
         if last_applied.is_stored(self._state_dir, configuration, self._is_guarded):
             return False
+        if self._has_only_newer_export(configuration):
+            return False
         if not options.check_mode:
             self._before_write()
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
+
+    def _has_only_newer_export(self, new: Configuration) -> bool:
+        """Return whether a Calico module with its own entries gets the same rules from a followed node's stored file.
+
+        Each moved pod changes the export, and the modules that follow the cluster keep their file, too.
+        """
+        stored, state_dir = self._stored, self._state_dir
+        if self._module.has_services or follows_cluster(new) or not is_followed_node(state_dir):
+            return False
+        if not (new.cluster_sha256 and stored_cluster(stored, state_dir)):
+            return False
+        has_same_options = last_applied.is_stored(state_dir, new.with_source_of(stored), self._is_guarded)
+        return has_same_options and not has_other_rules(self._module, self._detection, self._context, stored, new)
 
 
 def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],
