@@ -16,8 +16,7 @@ import sys
 _SCRIPT = ('for python in "$0" python3 /usr/bin/python3.?? /usr/local/bin/python3.?? python3.9; do '
            '"$python" -ISc "import gzip, sys; sys.exit(sys.version_info < (3, 9))" 2>/dev/null '
            '&& exec "$python" "$@"; done; echo The node agent needs Python 3.9 or newer >&2; exit 1')
-#: The words before the preferred interpreter and its arguments, and the same for ``ExecStart``.
-LAUNCHER = ("/bin/sh", "-c", _SCRIPT)
+#: The command before the preferred interpreter and its arguments, for ``ExecStart`` or a shell.
 UNIT_LAUNCHER = f"/bin/sh -c '{_SCRIPT}'"
 
 

@@ -9,6 +9,7 @@ has died.
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import math
 import os
@@ -19,7 +20,7 @@ from ...netfilter.errors import NetfilterError, ToolError
 from ...netfilter.kernel.process import find_tool, run_tool, start_detached
 from ...state_dir import LOG, StateDir, write_atomically
 from ...stored.format import StateError
-from ..launcher import LAUNCHER, UNIT_LAUNCHER
+from ..launcher import UNIT_LAUNCHER
 from .guard import ARMED, ArmedGuard
 
 SYSTEMD = "systemd"
@@ -66,11 +67,14 @@ def start(state_dir: StateDir, armed: ArmedGuard) -> None:
     if armed.timer == SYSTEMD:
         _write_boot_unit(state_dir, armed.agent)
         remaining = max(armed.remaining, 0)
+        # After a reload, systemd 252 has a backslash before each $ and ; in the command of a transient unit.
+        script = base64.b64encode(f'exec {UNIT_LAUNCHER} "$@"\n'.encode()).decode()
         # The second trigger never comes earlier. It remains if systemd drops one whose time passes during a reload.
         run_tool([find_tool("systemd-run") or "systemd-run", f"--unit={_unit(armed.run_id)}",
                   f"--on-startup={_seconds_after_startup(remaining)}", f"--on-active={math.ceil(remaining)}",
                   "--timer-property=AccuracySec=1s", "--property=Restart=on-failure",
-                  "--property=RestartSec=5s", "--property=SyslogIdentifier=nodenet", "--collect", *LAUNCHER, *argv])
+                  "--property=RestartSec=5s", "--property=SyslogIdentifier=nodenet", "--collect",
+                  f"--property=StandardInputData={script}", "/bin/sh", "-s", *argv])
     else:
         start_detached([*argv, "--deadline", repr(armed.deadline)], state_dir.file(LOG))
 
