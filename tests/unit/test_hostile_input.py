@@ -270,7 +270,7 @@ def test_rules_with_invalid_probabilities_can_be_compared(value: str) -> None:
     assert not same_rule(rule, "-j X", "ipv4")
 
 
-@pytest.mark.parametrize("line", ["10.0.0.0/8 nomatch", "10.0.0.1;x", "$(x)", "10.0.0.1,eth0"])
+@pytest.mark.parametrize("line", ["10.0.0.1;x", "$(x)", "10.0.0.1,eth0"])
 def test_invalid_set_members_are_refused(line: str) -> None:
     with pytest.raises(ToolError, match="the output of ipset list for set 'x' contains an unexpected value"):
         parse_list(f"Name: x\nType: hash:net\nHeader: family inet maxelem 5\nReferences: 0\nMembers:\n{line}\n")

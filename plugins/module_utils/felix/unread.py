@@ -44,7 +44,8 @@ def set_members(options: CalicoOptions, context: RunContext, set_id: str) -> set
         members.update(*(table.sets[name].elements for table in nftables_tables(node, context.families())
                          for name in set_names if name in table.sets))
     if not options.nftables or is_both:
-        members.update(*(ipset.members for ipset in node.sets(set_names, needed=not options.nftables).values()))
+        for ipset in node.sets(set_names, needed=not options.nftables).values():
+            members.update(ipset.matching_members)
     return members
 
 

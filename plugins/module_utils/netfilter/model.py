@@ -148,6 +148,10 @@ class Table(NamedTuple):
 Tables = dict[str, Table]
 
 
+#: Follows a member of an ipset that excludes its addresses from the set.
+NOMATCH = " nomatch"
+
+
 class CurrentSet(NamedTuple):
     """The current state of one ipset."""
 
@@ -160,6 +164,17 @@ class CurrentSet(NamedTuple):
     references: int = 0
     #: The error if the ``ipset`` tool is too old to read this set. The other fields are then meaningless.
     unreadable: str = ""
-    #: The members with the flag ``nomatch``, and the set's option ``netmask``. Only traces use them.
+    #: Those of the members that have the flag ``nomatch``.
     exceptions: Sequence[str] = ()
+    #: The option of this name. Only traces use it.
     netmask: int = 0
+
+    @property
+    def flagged_members(self) -> frozenset[str]:
+        """The members as ``ipset add`` takes them: an exception is followed by its flag."""
+        return self.matching_members.union(member + NOMATCH for member in self.exceptions)
+
+    @property
+    def matching_members(self) -> frozenset[str]:
+        """The members that are no exceptions."""
+        return self.members.difference(self.exceptions)

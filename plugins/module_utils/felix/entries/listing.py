@@ -111,7 +111,8 @@ def iptables_listing(context: RunContext, absent: Sequence[ManagerRules]) -> Lis
         sets = context.node.sets(sorted(rules.owned_sets), needed=False) if rules.owned_sets else {}
         without_ids = {name: [split_id(rule)[0] for rule in chains[name]]
                        for name in (*rules.owned_chains, *rules.shared) if name in chains}
-        parts.update(_owned_parts(rules, without_ids, {name: list(ipset.members) for name, ipset in sets.items()}))
+        members = {name: list(ipset.matching_members) for name, ipset in sets.items()}
+        parts.update(_owned_parts(rules, without_ids, members))
         if pools := sets.get(names.set_name(rules.family, names.MASQ_POOLS)):
             set_size = pools.maxelem
         for shared in rules.shared.keys() - {names.POSTROUTING}:

@@ -15,7 +15,7 @@ from typing import TypeVar
 
 from ...messages import short_repr
 from ..errors import SaveFormatError, ToolError, ToolTimeoutError
-from ..model import CurrentSet
+from ..model import NOMATCH, CurrentSet
 from .process import find_tool, run_tool
 from .set_revisions import PORTABLE_REVISIONS, create_portable_set, newest_revision
 
@@ -168,12 +168,17 @@ def parse_list(text: str) -> CurrentSet:
     members = frozenset(line.split(" ", 1)[0] for line in tail.split("\n") if line)
     # Members of other types may look different. They are never written.
     invalid = next((member for member in members if not _is_address(member)), "") if set_type in _OWN_TYPES else ""
-    invalid = invalid or next((line for line in tail.split("\n") if " nomatch" in line), "")
+    exceptions = tuple(line.split(" ", 1)[0] for line in tail.split("\n") if _is_exception(line))
     if invalid or not _is_number(references):
         raise ToolError(f"the output of ipset list for set {short_repr(fields.get('Name', ''))} contains an unexpected "
                         f"value: {short_repr(invalid or references)}", ["ipset", "list"])
     return CurrentSet(set_type, family.group(1) if family else "", int(maxelem.group(1)) if maxelem else 0,
-                      members, int(references))
+                      members, int(references), exceptions=exceptions)
+
+
+def _is_exception(line: str) -> bool:
+    """Return whether a member has the flag ``nomatch``. Its comment may have that word, too."""
+    return NOMATCH in line and NOMATCH in re.sub(r'"[^"]*"', "", line)
 
 
 def parse_save(text: str) -> dict[str, CurrentSet]:
@@ -189,7 +194,7 @@ def parse_save(text: str) -> dict[str, CurrentSet]:
             options[name] = rest
         else:
             members.setdefault(name, set()).add(rest.split(" ", 1)[0])
-            if "nomatch" in re.sub(r'"[^"]*"', "", rest).split():
+            if _is_exception(rest):
                 exceptions.setdefault(name, []).append(rest.split(" ", 1)[0])
     sets = {}
     for name, text_of_set in options.items():
@@ -197,7 +202,6 @@ def parse_save(text: str) -> dict[str, CurrentSet]:
         netmask = _NETMASK.search(text_of_set)
         sets[name] = CurrentSet(text_of_set.split(" ", 1)[0], family.group(1) if family else "",
                                 int(maxelem.group(1)) if maxelem else 0, frozenset(members.get(name, ())),
-                                unreadable="it has members with nomatch" if name in exceptions else "",
                                 exceptions=tuple(exceptions.get(name, ())), netmask=int(netmask[1]) if netmask else 0)
     return sets
 

@@ -59,7 +59,7 @@ def _current_set(parts: Sequence[dict[int, bytes]]) -> CurrentSet:
     exceptions = tuple(member for member, is_exception in members.items() if is_exception)
     return CurrentSet(set_type, "inet" if family == socket.AF_INET else "inet6", _number(header, _MAXELEM),
                       frozenset(members), _number(header, _REFERENCES),
-                      "it has members with nomatch" if exceptions else "", exceptions, _number(header, _NETMASK))
+                      exceptions=exceptions, netmask=_number(header, _NETMASK))
 
 
 def _members(family: int, parts: Sequence[dict[int, bytes]]) -> Iterator[tuple[str, bool]]:

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from ...finding import Message
 from ..errors import PlanError
-from ..model import IPV4, CurrentSet, DesiredSet, DesiredState
+from ..model import IPV4, NOMATCH, CurrentSet, DesiredSet, DesiredState
 from .tables import FamilyPlan
 
 #: The longest set name that the kernel accepts.
@@ -49,7 +49,7 @@ class SetChange(NamedTuple):
 
 
 def _members(current: CurrentSet | None) -> frozenset[str]:
-    return current.members if current else frozenset()
+    return current.flagged_members if current else frozenset()
 
 
 def ipset_family(family: str) -> str:
@@ -106,8 +106,12 @@ def _plan_set(desired: DesiredSet, current: CurrentSet | None, family: str,
         return SetChange(desired.name, current, desired, "replace")
     if current.maxelem != desired.maxelem or too_new_revision:
         return SetChange(desired.name, current, desired, "swap", too_new_revision)
-    if current.members == desired.members:
+    differing = current.flagged_members ^ desired.members
+    if not differing:
         return None
+    if any(member.endswith(NOMATCH) for member in differing):
+        # A set cannot have the same member with and without the flag.
+        return SetChange(desired.name, current, desired, "swap")
     # For a moment, the set contains old and new members.
     fits = len(current.members | desired.members) <= desired.maxelem
     return SetChange(desired.name, current, desired, "members" if fits else "swap")
@@ -193,7 +197,7 @@ def undo_sets(changes: Sequence[SetChange], current: Mapping[str, CurrentSet]) -
             if current_set is not None:
                 undone.append(SetChange(change.name, current_set, None, "destroy"))
         elif not before.unreadable and before != current_set:
-            old_set = DesiredSet(change.name, before.type, before.maxelem, before.members)
+            old_set = DesiredSet(change.name, before.type, before.maxelem, before.flagged_members)
             undo_change = _plan_set(old_set, current_set, before.family)
             if undo_change is not None:
                 undone.append(undo_change)

@@ -101,7 +101,7 @@ def _table_parts(table: TablePlan) -> list[str]:
 def _set_parts(change: SetChange) -> list[object]:
     before, after = change.before, change.after
     return [change.name, change.action,
-            before and [before.type, before.family, before.maxelem, sorted(before.members)],
+            before and [before.type, before.family, before.maxelem, sorted(before.flagged_members)],
             after and [after.type, after.maxelem, sorted(after.members)]]
 
 

@@ -76,7 +76,7 @@ class IptablesDataplane(NamedTuple):
         states = self._absent_states(context, _current(context))
         gathered: dict[str, Any] = {one.current.label: render_current(one.current.dump.tables, one.desired)
                                     for one in states}
-        sets = {name: render_set(name, one.type, one.family, one.maxelem, one.members)
+        sets = {name: render_set(name, one.type, one.family, one.maxelem, one.flagged_members)
                 for state in states for name, one in sorted(state.sets.items())}
         return {**gathered, "sets": sets} if sets else gathered
 

@@ -21,6 +21,7 @@ from support.drivers.calico import (
     shown,
 )
 from support.fakes.shims import Shims
+from support.harness.agent import Agent
 from support.harness.node import LOCK, Node, Result
 
 pytestmark = pytest.mark.sampled(every=4)
@@ -355,3 +356,34 @@ def test_one_change_in_a_large_set_writes_one_member(nft_node: Node, shims: Shim
     assert not again["changed"]
     assert [call for call in shims.log("calls") if HOSTS_SET in call] == [f"list {HOSTS_SET}"]
     assert "restore" not in shims.log("calls")
+
+
+@pytest.mark.parametrize("member", ["10.244.7.0/24", "10.244.0.0/16"], ids=["added", "desired"])
+def test_a_member_with_nomatch_is_drift(nft_agent: Agent, shims: Shims, member: str) -> None:
+    host, options = nft_agent.node, pools("10.244.0.0/16", **nft_agent.options)
+    damage = ("ipset", "add", "-exist", MASQ_SET, member, "nomatch")
+    host.module(module=calico_masq, **options)
+    host.exec(*damage)
+    assert f"{member} nomatch" in host.module(module=calico_masq, state="gathered")["gathered"]["sets"][MASQ_SET]
+
+    for tool in ("iptables-restore", "iptables-nft-restore"):
+        shims.add(tool, "exit 1")
+    failed = host.module(module=calico_masq, **options, nat_port_range="4000:5000", environment=shims.environment)
+    assert failed["rolled_back"] and f"{member} nomatch" in host.exec("ipset", "save")
+
+    assert f"{member} nomatch" in str(four_ways(host, calico_masq, **options)["diff"])
+    assert host.status("ipset", "test", MASQ_SET, "10.244.7.1") == 0
+    host.exec(*damage)
+    host.iptables("-t", "nat", "-F")
+    nft_agent.ok("heal")
+    assert host.status("ipset", "test", MASQ_SET, "10.244.7.1") == 0
+
+
+def test_neither_a_member_with_nomatch_is_an_entry_nor_a_comment_a_flag(nft_node: Node) -> None:
+    nft_node.exec("ipset", "restore", text=f"create {MASQ_SET} hash:net maxelem 1048576 comment counters\n"
+                                           f'add {MASQ_SET} 10.244.0.0/16 comment "no nomatch here"\n')
+    assert "nomatch" not in str(nft_node.module(module=calico_masq, **pools("10.244.0.0/16"))["diff"])
+    for name in (MASQ_SET, POOLS_SET):
+        nft_node.exec("ipset", "add", name, "10.9.0.0/16", "nomatch")
+    nft_node.module(module=calico_masq, **pools("10.245.0.0/16", exclusive=False))
+    assert members(nft_node, MASQ_SET) == members(nft_node, POOLS_SET) == ["10.244.0.0/16", "10.245.0.0/16"]
