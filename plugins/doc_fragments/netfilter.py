@@ -35,8 +35,7 @@ options:
       - V(auto) selects, for each family, the backend that already has C(KUBE-) or C(cali-) chains. If there are none,
         it selects the backend of the default C(iptables) command.
       - The module fails if both backends have such chains, because the kernel would evaluate both. If those of one
-        backend are empty and unused, it only warns. O(state=absent) removes the chains of this module from both
-        backends.
+        backend are unused, or a kubelet has left them, it only warns. O(state=absent) cleans both backends.
     type: str
     choices: [auto, nft, legacy]
     default: auto

@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from ..netfilter.errors import NetfilterError
-from ..netfilter.kernel.backend import backends_in_use
+from ..netfilter.kernel.backend import KUBELET_HINTS, backends_in_use
 from ..netfilter.rules.save_format import Dump
 from ..node_state.state import NodeState
 from .context import RunContext
@@ -22,8 +22,6 @@ from .states import RunOptions
 
 #: The beginnings of chain names that show where kube-proxy has written.
 PROXY_CHAINS = ("KUBE-SERVICES",)
-#: The images of kube-proxy and Felix follow these chains of the kubelet.
-_HINTS = ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY")
 
 
 def audit_context(options: RunOptions, tables: Sequence[str], node: NodeState,
@@ -32,7 +30,7 @@ def audit_context(options: RunOptions, tables: Sequence[str], node: NodeState,
     for family, dumps in shared_families(node, options):
         default = node.tools(family).default
         backend = options.backend if options.backend in dumps else max(dumps, key=lambda name: (
-            dumps[name].has_chain(chains), dumps[name].has_chain(_HINTS), name == default))
+            dumps[name].has_chain(chains), dumps[name].has_chain(KUBELET_HINTS), name == default))
         return RunContext(replace(options, backend=backend), tables, node, allow_both=True)
     return RunContext(options, tables, node)
 

@@ -5,7 +5,7 @@
 
 Rules in both backends are active at the same time, with surprising results. So if one backend already has chains of
 kube-proxy, the kubelet or Felix, only that one is used. If both have such chains, a module writes only if those of one
-backend are unused. Audits, removals and the node agent accept both.
+backend are unused, or left by the kubelet. Audits, removals and the node agent accept both.
 """
 
 from __future__ import annotations
@@ -28,6 +28,14 @@ AUTO = "auto"
 
 #: Finds a rule that is in a chain of Kubernetes or Calico, or that leads to one.
 _kubernetes_rule = re.compile(f"-[Ajg] (?:{'|'.join(CHAIN_PREFIXES)})").search
+
+#: Only a kubelet creates these chains. The images of kube-proxy and Felix use the backend that has them.
+KUBELET_HINTS = ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY")
+#: The chains that a removal leaves to a kubelet. None of them translates or accepts a packet.
+_KUBELET_CHAINS = (*KUBELET_HINTS, "KUBE-FIREWALL", "KUBE-MARK-DROP")
+#: A removal alone leaves the chains of other programs. After a reboot alone, the node agent restores ours.
+_HOW_TO_MOVE = ("run metal.nodenet.remove, let all programs use the same backend (update-alternatives), reboot the "
+                "node, and write the rules again")
 
 #: See :func:`merge_backends`.
 LEGACY_SUFFIX = " (legacy)"
@@ -121,13 +129,12 @@ def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
         dumps: the rules by backend
         allow_both: if both backends have Kubernetes or Calico chains, return both
 
-    Raises ``BackendError`` if both backends have such chains, or only the one that was not requested. Empty chains that
-    no rule leads to do not count if the other backend has rules.
+    Raises ``BackendError`` if both backends have such chains, or only the one that was not requested.
     """
     family, by_backend, default = tools
     in_use = backends_in_use(dumps)
     if len(in_use) > 1 and not allow_both:
-        in_use = [name for name in in_use if _kubernetes_rule(dumps[name].text)] or in_use
+        in_use = _active_backends(dumps, default if backend == AUTO else backend)
     if len(in_use) > 1:
         if allow_both and backend == AUTO:
             return [CurrentRules(by_backend[name], dumps[name], f"{family} ({name})") for name in in_use]
@@ -136,16 +143,27 @@ def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
     selected = backend if backend != AUTO else (in_use[0] if in_use else default)
     if not allow_both and in_use and selected not in in_use:
         raise BackendError(f"{family}: backend {selected} was requested, but the chains are in {in_use[0]} "
-                           f"({_chain_names(dumps[in_use[0]])}). Use backend {in_use[0]}, or remove these chains first "
-                           f"(state: absent, backend: {in_use[0]})")
+                           f"({_chain_names(dumps[in_use[0]])}). Use backend {in_use[0]}, or {_HOW_TO_MOVE}")
     return [CurrentRules(by_backend[selected], dumps[selected], family)]
+
+
+def _active_backends(dumps: Mapping[str, Dump], preferred: str) -> list[str]:
+    """Return the backends that count, on a node that has chains of Kubernetes or Calico in both.
+
+    A kubelet that has moved to the preferred backend leaves its chains in the other one until a reboot. These do not
+    count. Neither do empty chains that no rule leads to, if the other backend has rules.
+    """
+    other_chains = (chain for name, dump in dumps.items() if name != preferred for _table, chain in _chains(dump))
+    if dumps[preferred].has_chain(KUBELET_HINTS) and all(chain in _KUBELET_CHAINS for chain in other_chains):
+        return [preferred]
+    return [name for name, dump in dumps.items() if _kubernetes_rule(dump.text)] or list(dumps)
 
 
 def other_backend_warnings(selected: Iptables, dumps: Mapping[str, Dump]) -> list[str]:
     """Return a warning if the backend that is not selected has chains of Kubernetes or Calico."""
     return [f"{selected.family}: the rules are written to the iptables backend {selected.backend}, but {name} also has "
-            f"chains of Kubernetes or Calico ({_chain_names(dumps[name])}). The kernel evaluates both backends. Remove "
-            "these chains, and let all programs use the same backend"
+            f"chains of Kubernetes or Calico ({_chain_names(dumps[name])}). The kernel evaluates both backends. Let "
+            f"all programs use {selected.backend}, and reboot the node to remove these chains"
             for name in backends_in_use(dumps) if name != selected.backend]
 
 
@@ -170,11 +188,15 @@ def legacy_tables(family: str) -> list[str]:
 def _both_in_use(family: str, dumps: Mapping[str, Dump]) -> str:
     chains = "; ".join(f"{name} has {_chain_names(dump)}" for name, dump in dumps.items())
     return (f"{family}: both iptables backends have chains of Kubernetes or Calico, and both are active: {chains}. "
-            "Remove the chains of one of them first (state: absent, backend: nft or legacy)")
+            f"To keep only one, {_HOW_TO_MOVE}")
 
 
 def _chain_names(dump: Dump) -> str:
     """Return the first chains of Kubernetes and Calico, for messages."""
-    names = [f"{table} {chain}" for table, content in dump.tables.items() for chain in content.chains
-             if chain.startswith(CHAIN_PREFIXES)]
-    return join_first(names, 3)
+    return join_first([f"{table} {chain}" for table, chain in _chains(dump)], 3)
+
+
+def _chains(dump: Dump) -> list[tuple[str, str]]:
+    """Return table and name of the chains of Kubernetes and Calico."""
+    return [(table, chain) for table, content in dump.tables.items() for chain in content.chains
+            if chain.startswith(CHAIN_PREFIXES)]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import backend
+from support.fakes.kubelet_chains import load_kubelet
 from support.fakes.shims import Shims
 from support.harness.node import LOCK, Node
 from support.samples.builders import endpoint_slice, service
@@ -210,3 +211,15 @@ def test_a_small_change_is_verified_with_or_without_the_iptables_command(
     reads = [line for line in shims.log("saved") if kube_node.backend == "nft" or "legacy" in line]
     assert len(reads) == (3 if hidden or kube_node.backend == "legacy" else 2)
     assert not kube_node.module(**one_less)["changed"]
+
+
+def test_chains_that_a_kubelet_has_left_in_the_other_backend_only_give_a_warning(nft_node: Node) -> None:
+    for name in ("legacy", "nft"):
+        load_kubelet(nft_node, name)
+    assert "use legacy, and reboot" in str(nft_node.module(**CLUSTER, backend="legacy")["warnings"])
+    assert "run metal.nodenet.remove" in nft_node.module(**CLUSTER)["msg"]
+    nft_node.module(state="absent")
+    left = nft_node.exec("iptables-legacy", *LOCK, "-S")
+    assert "use nft, and reboot" in str(nft_node.module(**CLUSTER)["warnings"])
+    assert all("KUBE-SERVICES" in text for text in nft_node.saves().values())
+    assert "-j DROP" in left and nft_node.exec("iptables-legacy", *LOCK, "-S") == left
