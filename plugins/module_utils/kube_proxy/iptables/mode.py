@@ -28,7 +28,7 @@ from ..objects.cluster import Cluster, terminating_endpoints
 from ..options import IPTABLES, IPVS
 from ..other_proxies import other_proxies
 from ..review.outline import Outline
-from .chain_names import FORWARD, SERVICES, chain_titles, port_name_in
+from .chain_names import FIREWALL, FORWARD, SERVICES, chain_titles, port_name_in
 from .desired import absent_state, desired_state
 from .outlines import outlines
 from .ownership import has_kubelet_chains
@@ -44,7 +44,7 @@ class IptablesMode(WritableMode[IptablesPlan]):
     def dataplane(self, source: ModeInput, replaces: Dataplane | None = None) -> Dataplane:
         params, node = source.params, source.node
         dataplane = IptablesDataplane(
-            partial(_desired_state, source), partial(_absent_state, source.warnings, params.state),
+            partial(_desired_state, source), partial(_absent_state, source.warnings, params.state, node),
             partial(other_proxies, node), source.warnings, titles=chain_titles, service_of=port_name_in,
             node_addresses=source.node_addresses, pods=params.pod_cidrs, replaces=replaces)
         if params.state == "present":
@@ -111,7 +111,7 @@ def _desired_state(source: ModeInput, family: str, tool: Iptables | None) -> Des
     return state
 
 
-def _absent_state(warnings: list[Message], state: str, family: str, current: Tables) -> DesiredState:
+def _absent_state(warnings: list[Message], state: str, node: NodeState, family: str, current: Tables) -> DesiredState:
     kubelet = has_kubelet_chains(current)
     if kubelet and state == "absent":
         warnings.append(f"{family}: KUBE-FIREWALL and KUBE-MARK-DROP stay, because a kubelet on this node uses them")
@@ -120,6 +120,11 @@ def _absent_state(warnings: list[Message], state: str, family: str, current: Tab
             filter_table.policies.get("FORWARD") == "DROP"):
         warnings.append(f"{family} filter: the policy of FORWARD is DROP. Only in iptables mode, kube-proxy accepts "
                         "connections from outside to pods. Accept them with a rule of your own")
+    drops_localnet = filter_table and any("-d 127.0.0.0/8" in rule for rule in filter_table.chains.get(FIREWALL, ()))
+    if drops_localnet and not kubelet and node.sysctl("net/ipv4/conf/all/route_localnet") == "1":
+        warnings.append(f"{family} filter: the DROP in KUBE-FIREWALL is removed, but route_localnet stays on. Other "
+                        "hosts of the network can then reach this node's listeners on 127.0.0.1. Run: sysctl -w "
+                        "net.ipv4.conf.all.route_localnet=0, and delete its line from /etc/sysctl.d")
     return absent_state(family, shared_with_kubelet=not kubelet)
 
 
