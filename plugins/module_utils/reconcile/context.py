@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..finding import Message
 from ..netfilter.errors import BackendError, NetfilterError
@@ -24,6 +24,9 @@ from ..node_state.state import NodeState
 from .newer import NewerVersion
 from .states import RunOptions
 from .timings import PhaseTimer
+
+if TYPE_CHECKING:
+    from .dataplane import DataplanePlan
 
 #: Table and name of a chain in which kube-proxy always has rules.
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
@@ -66,6 +69,8 @@ class RunContext:
         self.counts_flows_first = True
         #: Selectors whose flows the previous run has deleted. Nobody may have changed the rules since.
         self.cleaned_flows: Sequence[FlowSelector] = ()
+        #: Selects flows that can become stale without a change of rules, given the plans. A module's ``build`` sets it.
+        self.dead_flows: Callable[[Sequence[DataplanePlan]], list[FlowSelector]] = lambda _plans: []
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
         self.warnings: list[Message] = []
         #: See ``Detection.newer``.

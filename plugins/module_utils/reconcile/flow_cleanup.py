@@ -59,7 +59,7 @@ def reported_selectors(selectors: Iterable[FlowSelector], flows: Sequence[Flow])
     """Return the selectors for a result. Each floating IP has one for untranslated flows, which are rare."""
     missed = {flow.destination[0] for flow in flows if flow.is_untranslated_udp}
     return [selector for selector in selectors if not selector.untranslated or selector.addresses & missed
-            or (selector.masquerading and any(map(selector.lacks_masquerading, flows)))]
+            or (selector.masquerading and any(map(selector.has_wrong_source, flows)))]
 
 
 def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int, bool]:
@@ -77,7 +77,7 @@ def _record(selectors: Sequence[FlowSelector], interrupted: bool) -> None:
 
 def _to_json(selector: FlowSelector) -> dict[str, Any]:
     fields = {**selector._asdict(), **{name: sorted(getattr(selector, name)) for name in _SETS}}
-    del fields["masquerading"]
+    del fields["masquerading"], fields["released_addresses"]
     if not selector.untranslated:
         # The node agent can be of a release that does not know this field.
         del fields["untranslated"]

@@ -35,11 +35,13 @@ STALE_FLOWS = Code("stale-flows", DRIFT, "an interrupted run has left flows to r
 
 
 def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
-              before_write: Callable[[], None], after_write: Callable[[RunResult], None]) -> RunResult:
+              before_write: Callable[[], None], after_write: Callable[[RunResult], None],
+              dead_flows: Sequence[FlowSelector] = ()) -> RunResult:
     """Carry out a plan, except in check mode.
 
     ``before_write`` is called before the first change. It raises an exception to prevent it. ``after_write`` is called
-    when the node has the new rules. If it raises an exception, they are undone.
+    when the node has the new rules. If it raises an exception, they are undone. ``dead_flows`` are deleted even if the
+    plan is empty.
 
     Raises ``NetfilterError`` before anything is written, and ``ReconcileError`` afterwards. The message says whether
     the node has its old state again.
@@ -48,7 +50,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     with timer.phase("plan"):
         if plan and options.expect_plan is not None:
             _check_hash(plan.summary().sha256, options.expect_plan)
-        stale = _stale_flows(plan) if context.node.is_live else []
+        stale = [*_stale_flows(plan), *dead_flows] if context.node.is_live else []
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
         flows = _flows_before_write(plan, stale, context)
@@ -66,8 +68,9 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
             result = RunResult(summary, plan.diff(), reported_selectors(stale, flows), flow_count, timer.timings)
             if not (changed and options.check_mode):
                 return result
+            fault = "have a source address that has left the node" if dead_flows else "lead to removed endpoints"
             differences = plan.differences() if plan else Differences(
-                cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
+                cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows {fault}"))
         result = result._replace(differences=differences, lockouts=lockouts)
         return with_traffic(result, own_traffic(plan, context), context) if context.with_traffic else result
 

@@ -52,7 +52,8 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             return RunResult(PlanSummary(), timings=context.timer.timings, plans=plans)
         check_plans(plans)
         result = reconcile(run_plan(plans, context), dataplane.other_programs, context,
-                           before_write, lambda written: after_write(written._replace(plans=plans)))
+                           before_write, lambda written: after_write(written._replace(plans=plans)),
+                           context.dead_flows(plans))
         return result._replace(plans=plans)
     finally:
         context.warnings[:] = dict.fromkeys((*dataplane.warnings, *context.warnings))

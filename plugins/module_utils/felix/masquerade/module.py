@@ -27,6 +27,7 @@ from ..parameter import Sign
 from ..unread import advice_for_last_entry, has_rule, refuse_loss, set_members
 from .chains import absent_rules, desired_rules, unmasqueraded_flows
 from .objects import read_hosts
+from .released_addresses import released_flows
 
 _NO_MASQUERADING = "This run would stop all masquerading"
 
@@ -65,6 +66,7 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
         return desired_rules(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
     flows = partial(unmasqueraded_flows, pools, options)
+    context.dead_flows = partial(released_flows, flows(IPV4), options.nat_outgoing_address, context)
     return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools,
                    stale_flows=(lambda _tables, state: flows(state.family), lambda family, *_tables: flows(family)))
 

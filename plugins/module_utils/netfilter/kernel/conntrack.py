@@ -59,10 +59,17 @@ class FlowSelector(NamedTuple):
     untranslated: bool = False
     #: Instead of a frontend: the networks whose pods are masqueraded, and those to which they are not.
     masquerading: tuple[tuple[str, ...], tuple[str, ...]] | None = None
+    #: With ``masquerading``: select the flows that have one of these sources, instead of those with their pod's.
+    released_addresses: frozenset[str] = frozenset()
 
-    def lacks_masquerading(self, flow: Flow) -> bool:
-        """Return whether a UDP flow began before the rule that masquerades it. One that gets replies works as it is."""
-        if not self.masquerading or flow.protocol != UDP or flow.answered or flow.reply_destination != flow.source:
+    def has_wrong_source(self, flow: Flow) -> bool:
+        """Return whether a UDP flow that the rules would masquerade has a source to which no reply comes."""
+        if self.released_addresses:
+            is_dead = flow.reply_destination[0] in self.released_addresses
+        else:
+            # It began before the rule. If it gets replies, it works as it is.
+            is_dead = not flow.answered and flow.reply_destination == flow.source
+        if not self.masquerading or flow.protocol != UDP or not is_dead:
             return False
         pools, excluded = self.masquerading
         return _is_in(flow.source[0], pools) and not _is_in(flow.reply_source[0], excluded)
@@ -145,7 +152,7 @@ def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
             flows += _selected_flows(family, own)
     for selector in selectors:
         if selector.masquerading:
-            flows += filter(selector.lacks_masquerading, list_flows(selector.family, _IS_UDP))
+            flows += filter(selector.has_wrong_source, list_flows(selector.family, _IS_UDP))
     return flows
 
 
