@@ -34,6 +34,10 @@ END = "<!-- end of variables -->"
 #: Roles whose variables are the options of modules.
 MODULES = {"kube_nat": ["kube_nat_chains"],
            "calico_nat": ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"]}
+#: Ansible refuses a role parameter that is neither an option nor an alias. It evaluates each variable that is an
+#: option, also one that uses a later result, but none that is an alias. So one entry, whose name no variable can have,
+#: gets the names of the other variables as aliases. They are a template, because users choose the suffixes of lists.
+OTHERS = "other variables"
 _EMPTY: tuple[Any, ...] = ([], {})
 _markup = re.compile(r"\b(?:RV|O|V|C|I|B|E|M)\(((?:[^()]|\([^()]*\))*)\)")
 
@@ -90,7 +94,8 @@ def _role_options(role: Path, documented: dict[str, Any]) -> dict[str, Any]:
     """Return the variables of a role: its own as they are documented, the others from the modules' documentation."""
     used = _used_variables(role)
     options = {name: option for name, option in documented.items() if name in used}
-    return options | {name: spec for name, _module, _option, spec in _module_options(role)}
+    options |= {name: spec for name, _module, _option, spec in _module_options(role)}
+    return options | {OTHERS: documented[OTHERS]}
 
 
 def _used_variables(role: Path) -> set[str]:
@@ -190,7 +195,7 @@ def _with_tables(readme: Path, specs: dict[str, Any], links: dict[str, str]) -> 
     parts = []
     for entry, spec in specs.items():
         title = "" if entry == "main" else f"### With `tasks_from: {entry}`\n\n{_plain(spec['short_description'])}.\n\n"
-        options = spec.get("options") or {}
+        options = {name: option for name, option in (spec.get("options") or {}).items() if name != OTHERS}
         in_main = {} if entry == "main" else specs["main"].get("options") or {}
         shared = [name for name, option in options.items() if in_main.get(name) == option]
         own = {name: option for name, option in options.items() if name not in shared}

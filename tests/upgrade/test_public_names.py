@@ -37,6 +37,9 @@ def without_empty_defaults(names):
 
 def options(prefix, entries):
     for name, entry in (entries or {}).items():
+        if name == "other variables":
+            # See OTHERS in tests/tools/role_docs.py.
+            continue
         choices = entry.get("choices") or item_choices(entry)
         for alias in (name, *entry.get("aliases", ())):
             yield prefix + alias

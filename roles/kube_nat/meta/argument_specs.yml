@@ -275,9 +275,8 @@ argument_specs:
             or C(cali-) chains. If there are none, it selects the backend of the
             default C(iptables) command.
           - The module fails if both backends have such chains, because the kernel
-            would evaluate both. If those of one backend are empty and unused, it
-            only warns. O(kube_nat_state=absent) removes the chains of this module
-            from both backends.
+            would evaluate both. If those of one backend are unused, or a kubelet
+            has left them, it only warns. O(kube_nat_state=absent) cleans both backends.
         type: str
         choices:
           - auto
@@ -427,3 +426,12 @@ argument_specs:
           - If you set this option, the gates that it does not name have the defaults
             of O(kube_nat_layout).
         type: dict
+      other variables:
+        description:
+          - This entry is not a variable. It lets the role take these as role parameters,
+            too.
+          - C(node_refuse), C(node_accept), C(node_expect), C(nodenet_*), and lists
+            with a suffix.
+        type: raw
+        aliases: '{{ query(''ansible.builtin.varnames'', ''^nodenet_'', ''^node_(refuse|accept|expect)$'',
+          ''^(node_expect|kube_nat_.+)__'', errors=''ignore'') }}'

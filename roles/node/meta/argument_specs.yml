@@ -150,6 +150,15 @@ argument_specs:
           - The expected C(plan_sha256) of each module, by module name. A module with another plan fails before it
             writes.
         type: dict
+      # See OTHERS in tests/tools/role_docs.py.
+      other variables:
+        description:
+          - This entry is not a variable. It lets the role take these as role parameters, too.
+          - The variables of the four roles, C(nodenet_*), and lists with a suffix.
+        type: raw
+        aliases: >-
+          {{ query('ansible.builtin.varnames', '^(kube_nat|calico_nat|prerequisites|persistence|nodenet|node_expect_)_',
+          errors='ignore') }}
   modules:
     short_description: Manage only the rules
     description:

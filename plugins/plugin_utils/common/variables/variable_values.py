@@ -206,8 +206,8 @@ def _check_value(name: str, value: Any, spec: Mapping[str, Any]) -> None:
     if not is_set("cluster" if name.endswith("_cluster") else name, value):
         return
     given = given_arguments({name: spec}, {name: value})
-    # The argument specs of the roles have no choices for lists, because Ansible would then refuse null.
-    if spec.get("type") == "list" and "choices" in spec:
+    # Ansible checks neither the variables of the roles that node imports, nor the choices of a role's lists.
+    if value != "" and ("choices" in spec or spec.get("type") in ("bool", "int")):
         errors = ArgumentSpecValidator({name: dict(spec)}).validate(given).error_messages
         if errors:
             raise AnsibleActionFail("; ".join(errors))
