@@ -101,7 +101,7 @@ launcher:
   description: A command to put before RV(python) in a systemd unit. It finds another Python if that one is gone.
   returned: for O(state=present)
   type: str
-  version_added: 0.11.0
+  version_added: 0.10.0
 stored:
   description: The modules that had a last-applied configuration before this task.
   returned: for O(state=forgotten)

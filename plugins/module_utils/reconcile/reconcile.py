@@ -30,7 +30,7 @@ from .flow_cleanup import (
 from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
-STALE_FLOWS = Code("stale-flows", DRIFT, "an interrupted run has left flows to removed endpoints",
+STALE_FLOWS = Code("stale-flows", DRIFT, "flows use removed endpoints, or a released NAT address",
                    "Run metal.nodenet.apply, which deletes the flows")
 
 

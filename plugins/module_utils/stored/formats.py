@@ -56,9 +56,10 @@ LAST_APPLIED = Format("last-applied configuration", [
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
 #: Version 6 adds ``taken_over``. With an older file, the rollback of a handover restores the endpoints of its time.
+#: Version 7 lets a member of a set end with ``nomatch``.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
-    lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}])
+    lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.

@@ -89,8 +89,8 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
         "tables": {backend: {name: {"chains": table.chains, "policies": table.policies}
                              for name, table in tables.items() if table.chains}
                    for backend, tables in content.tables.items()},
-        "sets": {name: {"type": one.type, "family": one.family, "maxelem": one.maxelem, "members": sorted(one.members),
-                        "references": one.references, "unreadable": one.unreadable}
+        "sets": {name: {"type": one.type, "family": one.family, "maxelem": one.maxelem, "references": one.references,
+                        "members": sorted(one.flagged_members), "unreadable": one.unreadable}
                  for name, one in content.sets.items()},
     } for family, content in snapshot.families.items()}
     applied, taken_over = ({module: LAST_APPLIED.stamp(configuration.to_json())

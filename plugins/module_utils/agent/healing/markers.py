@@ -80,9 +80,11 @@ class MarkerCheck:
         return [] if rule in rules or _has_equal_rule(rule, rules, family) else [f"rule {rule} of {place}"]
 
     def _missing_sets(self, sets: Mapping[str, Any]) -> list[str]:
-        sizes = self._ipset.sizes(sets)
-        missing = [f"set {name}" for name in sets if name not in sizes]
-        return missing + [f"members of set {name}" for name, filled in sets.items() if filled and sizes.get(name) == 0]
+        current = self._ipset.read(sets, needed=False)
+        missing = [f"set {name}" for name in sets if name not in current]
+        # A member with nomatch takes addresses out of a set.
+        return missing + [f"members of set {name}" for name, ipset in current.items()
+                          if ipset.exceptions or (sets[name] and not ipset.members)]
 
     def _tool(self, family: str, backend: str) -> Iptables:
         if (family, backend) not in self._tools:

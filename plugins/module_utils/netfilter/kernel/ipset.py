@@ -24,7 +24,6 @@ _MAXELEM = re.compile(r"\bmaxelem ([0-9]{1,10})\b")
 _FAMILY = re.compile(r"\bfamily (\w+)")
 _NETMASK = re.compile(r"\bnetmask ([0-9]{1,3})\b")
 _CREATION = re.compile(r"(?m)^create (\S+) (\S+) family (inet6?) maxelem ([0-9]+)$")
-_ENTRIES = re.compile(r"(?m)^Number of entries: (\d+)")
 #: The types that this collection writes.
 _OWN_TYPES = ("hash:net", "hash:ip")
 _is_address = re.compile(r"[0-9a-fA-F.:]+(?:/[0-9]+)?").fullmatch
@@ -69,15 +68,6 @@ class Ipset:
         except (ToolError, SaveFormatError):
             # A set has a type that the command does not know.
             return self._read_each(self._run(["list", "-name"]).split(), self._read_set)
-
-    def sizes(self, names: Iterable[str]) -> dict[str, int]:
-        """Return the number of members of those sets that exist, without reading the members."""
-        requested = list(names)
-        if not requested or self._path is None:
-            return {}
-        matches = self._read_each(self._existing(requested),
-                                  lambda name: _ENTRIES.search(self._run(["list", name, "-terse"])))
-        return {name: int(match.group(1)) for name, match in matches.items() if match}
 
     def restore(self, text: str) -> None:
         """Execute commands in order. The first error stops it, and earlier changes stay. Raises ``ToolError``.

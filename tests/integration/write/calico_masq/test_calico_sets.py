@@ -387,3 +387,15 @@ def test_neither_a_member_with_nomatch_is_an_entry_nor_a_comment_a_flag(nft_node
         nft_node.exec("ipset", "add", name, "10.9.0.0/16", "nomatch")
     nft_node.module(module=calico_masq, **pools("10.245.0.0/16", exclusive=False))
     assert members(nft_node, MASQ_SET) == members(nft_node, POOLS_SET) == ["10.244.0.0/16", "10.245.0.0/16"]
+
+
+def test_a_rollback_restores_nomatch_and_healing_removes_it(nft_agent: Agent) -> None:
+    host, options = nft_agent.node, pools("10.244.0.0/16", **nft_agent.options)
+    host.module(module=calico_masq, **options)
+    host.exec("ipset", "add", MASQ_SET, "10.244.7.0/24", "nomatch")
+    nft_agent.armed()
+    assert host.module(module=calico_masq, **options, guard="run-1")["changed"]
+    assert not nft_agent.guard("rolled_back", "run-1").get("failed")
+    assert "10.244.7.0/24 nomatch" in host.exec("ipset", "save")
+    nft_agent.ok("heal")
+    assert members(host, MASQ_SET) == ["10.244.0.0/16"]
