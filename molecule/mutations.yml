@@ -204,7 +204,7 @@
   new: ""
 - what: A failed probe does not roll the node back
   scenario: commit_confirm
-  file: playbooks/tasks/apply_node.yml
+  file: roles/node/tasks/guard/roll_back.yml
   old: "when: fleet_is_armed and not fleet_is_confirmed"
   new: "when: false"
 - what: The timer of a guard expires too late
@@ -336,7 +336,7 @@
 - what: The playbook does not roll back after a failed probe
   tests: tests/integration/change/window/test_fleet_apply.py
   test: test_a_failed_probe_rolls_the_node_back_and_stops_the_run
-  file: playbooks/tasks/apply_node.yml
+  file: roles/node/tasks/guard/roll_back.yml
   old: "when: fleet_is_armed and not fleet_is_confirmed"
   new: "when: false"
 - what: The healer does not notice a flush
