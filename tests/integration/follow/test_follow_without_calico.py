@@ -106,6 +106,8 @@ def test_pods_on_a_bridge_do_not_change_the_addresses_of_the_host(nft_agent, dat
     def plan():
         return run(nft_agent, calico_host_ips, dataplane=dataplane, check=True)["plan_sha256"]
 
+    # The link-local addresses of the other links would become valid during the test.
+    host.exec("sh", "-ec", "sysctl -qw net.ipv6.conf.all.addr_gen_mode=1; ip -6 address flush scope link")
     host.ip("link", "add", "cni0", "type", "bridge")
     add_pod(10)
     reviewed = plan()
