@@ -49,7 +49,7 @@ class Viewpoint(NamedTuple):
     """A node, and what is known about the hosts around it."""
 
     node: str
-    #: Those that other hosts can use. A node port must work at the first one of each family.
+    #: Those that other hosts can use.
     addresses: Sequence[str]
     #: The addresses of its pods, or the networks of its next ones.
     pods: Sequence[str]
@@ -58,6 +58,8 @@ class Viewpoint(NamedTuple):
     #: The addresses of pods by NAMESPACE/NAME, and whether a pod that is missing does not exist.
     named_pods: Mapping[str, Sequence[str]]
     has_all_pods: bool
+    #: Those of its addresses that rules select for node ports. A node port must work at the first one of each family.
+    with_node_ports: Sequence[str] = ()
 
 
 class ExpectedConnection(NamedTuple):
@@ -141,7 +143,10 @@ class ConnectionFinder:
     def has_clients_elsewhere(self, source: str) -> bool:
         """Return whether the key ``from`` is known to have other nodes, or their pods."""
         addresses = [source] if as_network(source) else self._view.named_pods.get(source, ())
-        nodes = {source, *map(self.node_of, addresses)} & self._layout.nodes.keys()
+        nodes = {*map(self.node_of, addresses)} - {""}
+        may_be_node = not (self._layout.nodes or addresses or "/" in source or source == OUTSIDE)
+        if source in self._layout.nodes or may_be_node:
+            nodes.add(source)
         return source in (PODS, NODES) or bool(nodes - {self._view.node})
 
     @cached_property
@@ -247,7 +252,9 @@ class ConnectionFinder:
         frontends = _of_kind(_with_port(list(layout.frontends(name)), expectation.target), expectation, is_outside)
         if layout.is_headless(name):
             return self._of_endpoints(frontends, expectation.works)
-        own = self._node_addresses(self._view.node, expectation.works)
+        own = self._view.addresses
+        if expectation.works:
+            own = _first_of_each_family([*self._view.with_node_ports, *own])
         return [self._at_frontend(frontend, address) for frontend in frontends
                 for address in ([frontend.address] if frontend.address else of_family(own, frontend.family))]
 
@@ -270,7 +277,8 @@ class ConnectionFinder:
         frontends = [frontend for frontend in self._layout.frontends_at(target.port)
                      if target.protocol in ("", frontend.protocol) and frontend.family == family_of(address)
                      and (is_of_node if frontend.kind == NODE_PORT else frontend.address == address)]
-        is_of_service = (is_of_node and target.port in _NODE_PORTS) or is_within(address, self._layout.service_cidrs)
+        is_of_service = ((is_of_node and target.port in _NODE_PORTS) or address in self._layout.cluster_ips
+                         or is_within(address, self._layout.service_cidrs))
         return [self._at_frontend(frontend, address) for frontend in frontends] or [
             ExpectedConnection(address, target.port, target.protocol or "tcp", address,
                                needs_translation=is_of_service)]

@@ -238,9 +238,17 @@ class ClusterLayout:
         """Return whether a Service is only a name in DNS."""
         return bool(value_at(self.services[service], "spec", "type") == "ExternalName")
 
-    def has_slices(self, service: str) -> bool:
-        """Return whether a Service has an EndpointSlice, even an empty one."""
-        return service in self._slices
+    def has_no_ready_pods(self, frontend: ServiceFrontend) -> bool:
+        """Return whether the Service has EndpointSlices in the frontend's family, and none has a serving endpoint."""
+        slices = [item for item in self._slices.get(frontend.service, ())
+                  if str(item.get("addressType") or frontend.family).lower() == frontend.family]
+        return bool(slices) and not any(backend.is_serving for item in slices
+                                        for backend in _backends(item, frontend.family, 0))
+
+    @cached_property
+    def cluster_ips(self) -> set[str]:
+        """Those of all Services."""
+        return {frontend.address for frontend in self.all_frontends if frontend.kind == CLUSTER_IP}
 
     def frontends(self, service: str) -> Iterator[ServiceFrontend]:
         """Yield the frontends of a Service."""

@@ -23,10 +23,12 @@ from ..reconcile.whole_run import WholeRun
 from ..trace.compare.frontends import has_proxy_rules
 from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
+from .bridges import typical_client
 from .connections import ConnectionFinder, ExpectedConnection, NotExposed, Unresolved
-from .expectation import NODES, OUTSIDE, PODS, Expectation, as_address, unknown_via
+from .expectation import CLUSTER_IP, NODES, OUTSIDE, PODS, Expectation, as_address, unknown_via
 from .layout import ClusterLayout, RunObjects, of_family
 from .node_rules import FamilyRules
+from .reasons import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS
 from .results import (
     BothSides,
     EntryPaths,
@@ -41,7 +43,7 @@ from .results import (
 )
 from .tracing import FamilyTracer
 from .tunnels import describe_links
-from .viewpoint import viewpoint_of
+from .viewpoint import viewpoint_of, with_node_ports
 from .written_services import WrittenServices
 
 #: If each node is a sender, each follows its connections only to so many others, which come next by name.
@@ -74,7 +76,8 @@ class NodeCheck:
                                 and has_no_rules([change.before for change in whole.changes]))
         self._layout = self._both_layouts = ClusterLayout(objects.after, request.pods)
         self._node = request.node_among(self._layout.nodes, whole.node.hostname())
-        self._view = viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request)
+        self._view = with_node_ports(viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request),
+                                     whole.changes)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if (before := self._old_objects(objects)) is not None:
             old = ClusterLayout(before, request.pods)
@@ -109,15 +112,16 @@ class NodeCheck:
         self._local_clients = {group[0].source for _entry, *sides in resolved for side in sides
                                for group in side.groups.values() if group[0].client == PODS}
         return [EntryPaths(entry.expectation, list(self._starts(entry.expectation, old, new)),
-                           list(self._problems(entry, new.problem)), bool(old.problem), self._served(entry))
+                           list(self._problems(entry, old, new)), bool(old.problem), self._served(entry))
                 for entry, old, new in resolved]
 
-    def _problems(self, entry: RequestedEntry, error: Unresolved | None) -> Iterator[EntryProblem]:
+    def _problems(self, entry: RequestedEntry, old: _Resolved, new: _Resolved) -> Iterator[EntryProblem]:
         if names := [name for name in entry.unknown_names if name not in self._layout.nodes]:
             yield EntryProblem(unknown_via(names))
-        if error:
+        if error := new.problem:
             is_mistake = error.is_certain and not error.lacks_pods
-            yield EntryProblem(str(error), error.is_certain, is_broken=is_mistake and self._is_first_write)
+            yield EntryProblem(str(error), error.is_certain, is_broken=is_mistake and self._is_first_write,
+                               is_old=is_mistake and bool(old.problem))
 
     def _starts(self, expectation: Expectation, old: _Resolved, new: _Resolved) -> Iterator[Start]:
         if new.is_unexposed:
@@ -129,10 +133,12 @@ class NodeCheck:
                 gone = Way(Fate.ASTRAY, f"the Service {group[0].frontend.service} no longer has this frontend")
                 for start in self._start(expectation, group, group):
                     yield start._replace(sides=BothSides([gone], start.sides.ways(is_after=False)), has_vanished=True,
-                                         is_excused=False)
+                                         missing_endpoints="", is_unready=False)
 
     def _start(self, expectation: Expectation, group: _Group, old: _Group) -> Iterator[Start]:
         """Yield a connection, unless it does not concern this node."""
+        if expectation.source == PODS:
+            group, old = self._from_typical_pod(group, old)
         first = group[0]
         before = self._trace(expectation, old or group).ways(is_after=False)
         after = self._trace(expectation, group).after
@@ -140,23 +146,33 @@ class NodeCheck:
         if not after or (first.arrives_anywhere and not _is_translated([*before, *after])):
             return
         was_elsewhere = not old or old[0].served_by or (first.arrives_anywhere and not was_translated)
+        missing, is_unready = self._missing_endpoints(first, old) if expectation.works else ("", False)
         yield Start(first.label, BothSides.of(before, after), first.address, first.protocol, first.client, first.source,
                     first.receivers, first.needs_translation, first.arrives_anywhere,
                     is_frontend=bool(first.frontend) or was_translated, is_new=bool(was_elsewhere),
-                    served_by=first.served_by[:_MOST_PEERS],
-                    is_excused=expectation.works and self._lacks_pods(first, old, before))
+                    served_by=first.served_by[:_MOST_PEERS], missing_endpoints=missing, is_unready=is_unready,
+                    is_cluster_ip=first.frontend is not None and first.frontend.kind == CLUSTER_IP)
 
-    def _lacks_pods(self, connection: ExpectedConnection, old: _Group, before: Sequence[Way]) -> bool:
-        """Return whether a connection fails because its pods are gone or not ready, which no run causes."""
-        frontend = connection.frontend
+    def _from_typical_pod(self, *groups: _Group) -> Sequence[_Group]:
+        first = groups[0][0]
+        endpoints = {backend.address for group in groups for connection in group for backend in connection.backends}
+        if first.source not in endpoints or not (rules := self._rules(first.family)):
+            return groups
+        client = typical_client(rules, first.source, endpoints)
+        return [[connection._replace(source=client) for connection in group] for group in groups]
+
+    def _missing_endpoints(self, connection: ExpectedConnection, old: _Group) -> tuple[str, bool]:
+        """Return the fields ``missing_endpoints`` and ``is_unready``."""
+        frontend, backends = connection.frontend, connection.backends
         if not frontend:
-            return False
-        if not self._layout.has_slices(frontend.service):
-            # A Service without pods keeps an empty slice. If its pod is still here, the input has lost the slices.
-            return not any(pod in self._view.pods for way in before for pod in way.receivers)
-        nodes = {backend.node for backend in connection.backends if backend.is_serving}
-        stays_local = bool(old) and _needs_local_pod(connection) and _needs_local_pod(old[0])
-        return not nodes or (stays_local and self._node not in nodes)
+            return "", False
+        if not any(backend.is_serving for backend in backends):
+            is_unready = bool(backends) or self._layout.has_no_ready_pods(frontend)
+            return NO_ENDPOINTS if is_unready else "the input has no EndpointSlice with this port", is_unready
+        local = [backend.is_serving for backend in backends if backend.node == self._node]
+        if old and _needs_local_pod(connection) and _needs_local_pod(old[0]) and not any(local):
+            return NO_LOCAL_ENDPOINTS, bool(local)
+        return "", False
 
     def _trace(self, expectation: Expectation, group: _Group) -> BothSides:
         tracer = self._tracer(group[0].family)

@@ -19,11 +19,11 @@ from ..trace.model.values import network_ranges
 
 BY_SERVICE = "the Service"
 NO_ENDPOINTS = "the Service has no ready endpoints"
-_NO_LOCAL_ENDPOINTS = "the traffic policy is Local, and the node has no ready endpoint"
+NO_LOCAL_ENDPOINTS = "the traffic policy is Local, and the node has no ready endpoint"
 _SOURCE_RANGES = "the client is not in loadBalancerSourceRanges"
 #: Why kube-proxy's rules stop packets, by a part of the chain or the rule.
 _OF_PROXY = {"has no endpoints": NO_ENDPOINTS, "reject-chain": NO_ENDPOINTS,
-             "has no local endpoints": _NO_LOCAL_ENDPOINTS, "endpoints-check": _NO_LOCAL_ENDPOINTS,
+             "has no local endpoints": NO_LOCAL_ENDPOINTS, "endpoints-check": NO_LOCAL_ENDPOINTS,
              "KUBE-PROXY-FIREWALL": _SOURCE_RANGES, "firewall-": _SOURCE_RANGES,
              "dropping marked packets": "dropped by loadBalancerSourceRanges or the traffic policy Local",
              "cluster-ips-check": "no Service has this address and port"}

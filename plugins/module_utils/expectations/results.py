@@ -119,8 +119,12 @@ class Way(NamedTuple):
     has_listener: bool = False
     #: Whether they go back, untranslated, to where they came from.
     is_sent_back: bool = False
-    #: Whether no run is to blame: the pod is gone, or the time is up.
-    is_excused: bool = False
+    #: All addresses that they are translated or handed over to, also if they do not arrive there.
+    endpoints: Ranges = ()
+    #: Whether the objects have their pod on this node, and the node shows that it has none.
+    lacks_pod: bool = False
+    #: Whether the time limit has prevented the trace.
+    is_late: bool = False
     reply_link: str = ""
     handover: Handover | None = None
 
@@ -160,8 +164,11 @@ class Start(NamedTuple):
     is_new: bool = False
     has_vanished: bool = False
     served_by: Sequence[str] = ()
-    #: Whether it fails for lack of ready pods.
-    is_excused: bool = False
+    is_cluster_ip: bool = False
+    #: Why the objects have no endpoint for it; usually empty.
+    missing_endpoints: str = ""
+    #: Whether an EndpointSlice says so itself: it is empty, or the endpoints are not ready.
+    is_unready: bool = False
 
 
 class EntryProblem(NamedTuple):
@@ -170,6 +177,8 @@ class EntryProblem(NamedTuple):
     reason: str
     is_certain: bool = True
     is_broken: bool = False
+    #: Whether it is known to be older than the run.
+    is_old: bool = True
 
 
 class Target(NamedTuple):
@@ -224,7 +233,7 @@ class NodePaths(NamedTuple):
     addresses: Sequence[str] = ()
     links: Sequence[OuterLink] = ()
     arrivals: Sequence[Arrival] = ()
-    #: The number of Nodes in the cluster.
+    #: The number of Nodes in the cluster; 0 if the objects have none.
     node_count: int = 0
     is_first_write: bool = False
     is_retired: bool = False

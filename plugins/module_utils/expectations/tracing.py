@@ -33,8 +33,9 @@ from ..trace.model.routing import NO_ROUTE
 from ..trace.model.rules import ACCEPT, UNKNOWN
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
 from .address_sets import SetConnector, divided
+from .bridges import absent_pods, hairpin_stop
 from .connections import ExpectedConnection
-from .expectation import NODES, PODS
+from .expectation import NODES, PODS, as_address
 from .layout import ClusterLayout, of_family
 from .node_rules import ASSUMED_LINK, FamilyRules
 from .reasons import BY_SERVICE, Reasons, translator
@@ -62,7 +63,11 @@ class FamilyTracer:
         self._known_ways: dict[tuple[RuleSet, Packets], Sequence[Way]] = {}
         self._hosts = sorted(map(address_number, of_family([*layout.node_by_pod, *layout.node_by_address],
                                                            rules.family)))
-        self._own_pods = union(map(network_ranges, of_family(layout.pods_on(node), rules.family)))
+        pods, surroundings = of_family(layout.pods_on(node), rules.family), rules.surroundings
+        self._own_pods = union(map(network_ranges, pods))
+        absent = (intersect(self._own_pods, surroundings.without_pods) if surroundings.own_pods
+                  else absent_pods(rules, union(map(network_ranges, filter(as_address, pods)))))
+        self._gone_pods = subtract(absent, union([rules.after.local, rules.behind.get(ASSUMED_LINK, ())]))
 
     def start(self, connection: ExpectedConnection, addresses: Sequence[str], must_fail: bool) -> BothSides:
         """Return the ways of a connection that begins here, or enters the cluster here, to each of some addresses."""
@@ -137,7 +142,7 @@ class FamilyTracer:
         unknown = Way(Fate.UNKNOWN, sources=packets.source, destinations=packets.destination)
         if time.monotonic() > self._end:
             return [unknown._replace(reason=f"the traces have reached their time limit of {TIME_LIMIT} seconds",
-                                     is_excused=True)]
+                                     is_late=True)]
         if not (packets.source and packets.destination):
             return []
         try:
@@ -148,25 +153,25 @@ class FamilyTracer:
             return [unknown._replace(reason=one_line(error))]
 
     def _by_presence(self, side: RuleSet, exchange: Exchange) -> Iterator[Way]:
-        """Yield the way of an exchange. Pods that the objects have here, but the routes do not, get their own."""
-        branch, surroundings = exchange.request.branch, self.rules.surroundings
-        gone: Ranges = ()
-        if surroundings.own_pods and translator(exchange) in ("", BY_SERVICE):
-            gone = subtract(intersect(intersect(branch.packets.destination, self._own_pods), surroundings.without_pods),
-                            union([side.local, self.rules.behind.get(ASSUMED_LINK, ())]))
+        """Yield the way of an exchange. Pods that the objects have here, but the node does not, get their own."""
+        branch = exchange.request.branch
+        gone = intersect(branch.packets.destination, self._gone_pods)
+        if gone and translator(exchange) not in ("", BY_SERVICE):
+            gone = ()
         for receivers in divided(branch.packets.destination, [gone]):
             part = branch._replace(packets=branch.packets._replace(destination=receivers))
             way = self._way(side, exchange._replace(request=End(exchange.request.verdict, part)))
             if receivers == gone:
                 way = way._replace(fate=Fate.BLOCKED if way.fate == Fate.BLOCKED else Fate.ASTRAY, handover=None,
-                                   reason=f"the node has no pod at {side.address_text(gone[0])}", is_excused=True)
+                                   reason=f"the node has no pod at {side.address_text(gone[0])}", lacks_pod=True)
             yield way
 
     def _way(self, side: RuleSet, exchange: Exchange) -> Way:
         branch = exchange.request.branch
         entered = branch.with_original_source().entered
         way = self._fate(side, exchange)._replace(sources=entered.source, destinations=entered.destination,
-                                                  translated_by=translator(exchange))
+                                                  translated_by=translator(exchange),
+                                                  endpoints=branch.packets.destination if branch.original else ())
         if exchange.request.verdict != ACCEPT:
             return way
         reply_links = self.rules.routing.stack.named(exchange.later[0].branch.packets.out_interface)
@@ -182,7 +187,11 @@ class FamilyTracer:
         return way
 
     def _fate(self, side: RuleSet, exchange: Exchange) -> Way:
-        packets = exchange.request.branch.packets
+        branch, packets = exchange.request.branch, exchange.request.branch.packets
+        is_hairpin = branch.is_bridged and branch.with_original_source().packets.source == packets.destination
+        if is_hairpin and exchange.works and (
+                stop := hairpin_stop(self.rules, only_interface(packets.in_interface) or "")):
+            return stop
         if self.rules.gaps and exchange.works:
             return Way(Fate.UNKNOWN, self.rules.gaps[0])
         is_assumed = interface_names(ASSUMED_LINK) in (packets.in_interface, packets.out_interface)

@@ -11,7 +11,9 @@ from ipaddress import ip_interface
 from ..netfilter.kernel.routes import OVERLAYS
 from ..netfilter.model import FAMILIES
 from ..node_state.parts.network import Network
+from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
 from ..trace.compare.surroundings import Surroundings
+from ..trace.compare.traffic import RulesChange
 from ..trace.model.ranges import intersect, only
 from ..trace.model.routing import UNICAST, Routing
 from ..trace.model.values import INTERNET, network_ranges
@@ -61,3 +63,14 @@ def _outside(network: Network, family: str, own_networks: Sequence[str]) -> str:
         return INTERNET[family]
     own = ip_interface(own_networks[0])
     return str(next((host for host in own.network.hosts() if host != own.ip), INTERNET[family]))
+
+
+def with_node_ports(view: Viewpoint, changes: Sequence[RulesChange]) -> Viewpoint:
+    """Add the addresses of node ports. The old rules come first, because clients use the addresses that these have."""
+    selected = []
+    for rules in (side for change in changes for side in (change.before, change.after)):
+        own = of_family(view.addresses, rules.family)
+        if own[1:] and has_proxy_rules(rules):
+            listed = node_port_addresses(rules)
+            selected += [address for address in own if not listed or intersect(listed, network_ranges(address))]
+    return view._replace(with_node_ports=selected)

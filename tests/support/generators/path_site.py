@@ -17,7 +17,8 @@ FRONTENDS = {"ClusterIP": (), "NodePort": ("node_port",), "pending": ("node_port
              "LoadBalancer": ("node_port", "load_balancer")}
 _VALUES = {"kind": [*FRONTENDS, "LoadBalancer", "LoadBalancer"], "pods": [(1,), (2,), (3,), (1, 2), (2, 3)],
            "protocols": [("tcp",), ("tcp", "udp"), ("tcp", "udp")], "is_local": [False] * 4 + [True],
-           "is_restricted": [False] * 5 + [True], "is_ready": [True] * 9 + [False]}
+           "is_restricted": [False] * 5 + [True], "is_ready": [True] * 9 + [False],
+           "is_outdated": [False] * 14 + [True]}
 _VARIABLES = {"masquerades": [True, True, False], "masquerade_all": [False, False, True],
               "has_public_ports": [True, False], "has_floating_ip": [True, True, False]}
 
@@ -31,6 +32,9 @@ class Service:
     is_local: bool
     is_restricted: bool
     is_ready: bool
+    #: Whether the export is so old that no pod has the address of any endpoint, and whether one more pod has ended.
+    is_outdated: bool
+    has_ended_pod: bool = False
 
     def objects(self):
         name, addresses = f"s{self.index}", [CLUSTER_IP[version].format(self.index) for version in VERSIONS]
@@ -44,7 +48,9 @@ class Service:
                         loadBalancerSourceRanges=["172.30.0.0/24", "fd00:30::/64"] * self.is_restricted)
         yield service(name, clusterIP=addresses[0], clusterIPs=addresses, ipFamilies=["IPv4", "IPv6"], **spec)
         for version in VERSIONS:
-            pods = [endpoint(POD[version].format(at), node=f"node{at}", ready=self.is_ready) for at in self.pods]
+            places = [(POD[version] + "1" * self.is_outdated, at) for at in self.pods]
+            places += [(POD[version] + "2", self.pods[0])] * self.has_ended_pod
+            pods = [endpoint(form.format(at), node=f"node{at}", ready=self.is_ready) for form, at in places]
             yield {**endpoint_slice(*pods, name=f"{name}-{version}", service_name=name, address_type=f"IPv{version}"),
                    "ports": [{**port, "port": POD_PORT} for port in ports]}
 
@@ -67,9 +73,9 @@ class Site:
         return replace(_edited(chance, self, _VARIABLES),
                        services=tuple(_edited(chance, one, _VALUES) for one in self.services))
 
-    def without_ready_pods(self, index):
-        return replace(self, services=tuple(replace(one, is_ready=False) if one.index == index else one
-                                            for one in self.services))
+    def with_failing_pods(self):
+        first, second, *others = self.services
+        return replace(self, services=(replace(first, is_ready=False), replace(second, has_ended_pod=True), *others))
 
     def export(self, network):
         items = [item for one in self.services for item in one.objects()]

@@ -21,6 +21,8 @@ _GATEWAY, _TUNNEL = {4: "10.244.{}.1", 6: "fd00:244:{}::1"}, {4: "10.244.{}.2", 
 CLIENT, FAR = {4: "198.51.100.50", 6: "2001:db8:c::50"}, {4: "198.18.0.9", 6: "2001:db8:d::9"}
 POOL, _LENGTH = {4: "10.244.0.0/16", 6: "fd00:244::/32"}, {4: 24, 6: 64}
 HOST_PORTS, NODE_PORTS, POD_PORT, FAR_PORT = (22, 9100, 31999), range(30080, 30085), 8080, 443
+#: The cluster IP that a DNS cache can have.
+CACHED = "10.96.0.24"
 _SYSCTLS = ("cd /proc/sys/net; echo 1 | tee ipv4/ip_forward ipv6/conf/all/forwarding bridge/bridge-nf-call-ip*;"
             "echo 0 | tee ipv4/conf/*/rp_filter ipv6/conf/*/accept_dad ipv4/conf/*/send_redirects")
 
@@ -62,23 +64,34 @@ def _stateless(host, opened):
               f"{'' if 'tunnel' in opened else 'udp dport 4789 drop;'} }}; }}")
 
 
+def _dns_cache(host):
+    host.exec("ip", "-batch", "-", text=f"link add nodelocaldns type bridge\naddr add {CACHED} dev nodelocaldns")
+    rules = product((("PREROUTING", "d"), ("OUTPUT", "d"), ("OUTPUT", "s")), ("tcp", "udp"))
+    host.load("ipv4", "\n".join(["*raw", *(f"-A {chain} -{end} {CACHED} -p {protocol} --{end}port 80 -j NOTRACK"
+                                           for (chain, end), protocol in rules), "COMMIT\n"]))
+
+
 _FIREWALLS = {"ufw": _ufw, "firewalld": _firewalld, "docker": _docker, "stateless": _stateless}
 
 
 class PathNetwork:
     def __init__(self, stack, kind, chance=None):
         """Without ``chance``, the nodes have one uplink and no firewall."""
-        self.kind, self.with_uplink, self.rp_filter, self.firewalls = kind, [], 0, {}
+        self.kind, self.with_uplink, self.rp_filter, self.firewalls, self.with_cache = kind, [], 0, {}, []
         if chance:
             self._draw(chance)
         self._ports = {"router": [FAR_PORT], **{f"node{number}": [*HOST_PORTS, *NODE_PORTS] for number in NUMBERS},
                        **{f"pod{number}": [POD_PORT] for number in NUMBERS}}
+        for name in self.with_cache:
+            self._ports[name].append(80)
         self.hosts = {name: stack.enter_context(node()) for name in self._ports}
         self.nodes = {name: host for name, host in self.hosts.items() if name.startswith("node")}
         self._build()
         self._wait_until_all_works()
         for name, (firewall, opened) in self.firewalls.items():
             _FIREWALLS[firewall](self.hosts[name], opened)
+        for name in self.with_cache:
+            _dns_cache(self.hosts[name])
         for number in self.with_uplink:
             self.hosts[f"node{number}"].exec("sh", "-c",
                                              f"echo {self.rp_filter} >/proc/sys/net/ipv4/conf/eth1/rp_filter")
@@ -89,10 +102,11 @@ class PathNetwork:
             f"node{number}": (chance.choice(list(_FIREWALLS)),
                               [key for key in ("tunnel", "pods", "to pods", "ssh", "eth1") if chance.random() < 0.55])
             for number in chance.sample(NUMBERS, chance.randint(1, 3))}
+        self.with_cache = [f"node{number}" for number in chance.sample(NUMBERS, chance.randint(0, 3))]
 
     def __str__(self):
         return (f"{self.kind}; eth1 with rp_filter={self.rp_filter} on the nodes {self.with_uplink}; "
-                f"firewalls and what they allow: {self.firewalls}")
+                f"DNS cache on {self.with_cache}; firewalls and what they allow: {self.firewalls}")
 
     def addresses(self, number, version):
         return [form[version].format(number) for form in (INTERNAL, PUBLIC)[:1 + (number in self.with_uplink)]]

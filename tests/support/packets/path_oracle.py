@@ -9,6 +9,7 @@ from itertools import product
 
 from support.generators.path_site import BALANCER, CLUSTER_IP, FLOATING, FRONTENDS
 from support.networks.path_network import (
+    CACHED,
     CLIENT,
     FAR,
     FAR_PORT,
@@ -22,8 +23,8 @@ from support.networks.path_network import (
 )
 from support.packets.path_packets import Probe
 
-#: So many connections miss one of two endpoints once in a million times.
-_TRIES = 20
+#: So many connections miss one of three endpoints once in 190,000 times.
+_TRIES = 30
 _PUBLIC = {form.format(number) for form in PUBLIC.values() for number in NUMBERS}
 
 
@@ -47,7 +48,7 @@ class Expected:
 
     def tries(self, side):
         """Return the number of connections for each probe. ``side``: 0 before the edit, 1 after it."""
-        has_choice = self.services and len(self.services[side].pods) > 1
+        has_choice = self.services and len(self.services[side].pods) + self.services[side].has_ended_pod > 1
         return dict.fromkeys(self._before + self._after, _TRIES if has_choice else 1)
 
     def states(self, before, after):
@@ -63,13 +64,13 @@ class Expected:
                     if held and probe not in self._offered(1)}
         if self._is_met(new):
             return {"met"}
-        if self._works and self.services and not self.services[1].is_ready:
+        if self._works and self.services and (not self.services[1].is_ready or self.services[1].has_ended_pod):
             return {"unmet"}
         if self._is_met(old):
             return {"broken"}
         # The entry has failed before, but the run may make one more of its connections fail.
         is_worse = any(not holds and self._had_some(probe, old, before, after) for probe, holds in new.items())
-        return {"unmet", "broken"} if is_worse else {"unmet"}
+        return {"broken"} if is_worse else {"unmet"}
 
     def _had_some(self, probe, old, before, after):
         if not self._works:
@@ -99,7 +100,7 @@ class Expected:
 
     def _holds(self, probe, fate, is_strict):
         """Only the strict reading calls a Service open if a host process has its port on an excluded address."""
-        strays = fate.receivers & self._network.nodes.keys() if self.services else set()
+        strays = fate.receivers & self._network.nodes.keys() if self.services and probe.address != CACHED else set()
         if not self._works:
             return not (fate.receivers if is_strict else fate.receivers - strays)
         is_masqueraded = probe.source not in fate.sources
@@ -113,6 +114,9 @@ class Expected:
     def _to_service(self, chance):
         index = chance.randrange(len(NODE_PORTS))
         self.services = [site.services[index] for site in self._sites]
+        if any(one.is_outdated or one.has_ended_pod for one in self.services):
+            # Without a receiver, packets cannot show whether a rule blocks them.
+            self._works = self.entry["works"] = True
         self._versions = chance.choice([self._versions, VERSIONS])
         self.entry["to"] = f"default/s{index}{chance.choice(['', '', ':80/tcp'])}"
         old, new = (FRONTENDS[one.kind] for one in self.services)

@@ -55,9 +55,14 @@ class Destinations:
     def without_hosts(self) -> Ranges:
         """The addresses of Services, and the ranges for them. A range with pods or nodes is none for Services."""
         with_hosts = union([self.inside, self._rules.surroundings.networks])
-        ranges = [name.addresses for name in self._ranges
-                  if self._has_services(name) and not intersect(name.addresses, self.inside)]
+        # A DNS cache puts a cluster IP on the node.
+        ranges = [name.addresses for name in self._ranges if self._has_services(name)
+                  and not subtract(intersect(name.addresses, self.inside), self._cached_ips)]
         return subtract(union([self.of_services, *ranges]), with_hosts)
+
+    @cached_property
+    def _cached_ips(self) -> Ranges:
+        return intersect(self._cluster_ips, self._rules.before.local)
 
     @cached_property
     def of_services(self) -> Ranges:
@@ -153,7 +158,7 @@ class Destinations:
             return Place(text, title)
         # Other hosts can share a network with load balancers.
         may_have_hosts = subtract(name.addresses, self.of_services) and not intersect(name.addresses, self._cluster_ips)
-        if may_have_hosts or subtract(name.addresses, self.without_hosts):
+        if may_have_hosts or subtract(name.addresses, union([self.without_hosts, self._cached_ips])):
             return Place(text, f"{title} except its Services")
         unused = "unused addresses and ports of the" if is_most else "unused ports of"
         return Place(text, f"{unused} {title}", is_unused=True)

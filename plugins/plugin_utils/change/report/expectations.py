@@ -18,9 +18,9 @@ from ..judge.verdict import Verdict
 from .entries import EffectLine, Entry, EntryKind, counted_as
 
 _STATES = {EntryKind.BROKEN: "broken", EntryKind.UNMET: "unmet", EntryKind.UNCHECKED: "unknown"}
-_MET, _PARTIAL = "met", "partial"
+_MET, _PARTIAL, _OLD = "met", "partial", "old"
 _COUNTED = {_MET: "met", _PARTIAL: "met as far as traced", "broken": "broken by this run",
-            "unmet": "not met before either", "unknown": "unknown"}
+            "unmet": "not met", _OLD: "not met before either", "unknown": "unknown"}
 _MOST_LINES = 4
 _Results = Sequence[ExpectationResult]
 
@@ -36,6 +36,7 @@ class CheckedExpectation(NamedTuple):
     entries: Sequence[Entry]
     #: Whether a connection goes on to a node that the run has not read.
     is_partial: bool = False
+    has_failed_before: bool = False
 
     @property
     def state(self) -> str:
@@ -60,16 +61,22 @@ def checked_expectations(verdict: Verdict, has_all_hosts: bool) -> list[CheckedE
             results.append(result)
     return [CheckedExpectation(text, subject, _hosts(results),
                                list(_entries(results, verdict)) if results else [_without_host(text, has_all_hosts)],
-                               any(result.is_partial for result in results))
+                               any(result.is_partial for result in results),
+                               any(result.has_failed_before for result in results if result.grade != Grade.UNKNOWN))
             for (text, subject), results in by_entry.items()]
 
 
 def count_expectations(expectations: Sequence[CheckedExpectation]) -> str:
     """Return a text such as ``3 expectations: 2 met, 1 unknown``; empty without any."""
-    states = Counter(_PARTIAL if expectation.is_partial and not expectation.entries else expectation.state
-                     for expectation in expectations)
+    states = Counter(map(_counted_state, expectations))
     parts = ", ".join(f"{states[state]} {words}" for state, words in _COUNTED.items() if states[state])
     return f"{counted_as(len(expectations), 'expectation', 'expectations')}: {parts}" if parts else ""
+
+
+def _counted_state(expectation: CheckedExpectation) -> str:
+    if expectation.is_partial and not expectation.entries:
+        return _PARTIAL
+    return _OLD if expectation.state == "unmet" and expectation.has_failed_before else expectation.state
 
 
 def _without_host(text: str, has_all_hosts: bool) -> Entry:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from ....module_utils.expectations.results import EntryProblem
 from ...common.report.groups import ModuleResult
 from ..judge.evidence import JointResult
 from ..pin.pins import joined_pins
@@ -116,7 +117,9 @@ def joined_record(host: str, records: Sequence[HostChanges]) -> HostChanges:
         if later.error:
             return later
         modules = [_with_both_gates(joined.by_module.get(module.name), module) for module in later.modules]
-        joined = HostChanges(host, modules, _joined_result(joined.joint, later.joint),
+        changes_more = any(module.plan_sha256 and module.name not in joined.by_module for module in modules)
+        earlier = _outdated(joined.joint) if changes_more else joined.joint
+        joined = HostChanges(host, modules, _joined_result(earlier, later.joint),
                              shown=later.shown or joined.shown, sent={**joined.sent, **later.sent},
                              pins=joined_pins(joined.pins, later.pins),
                              cluster=later.cluster if later.pins else joined.cluster)
@@ -130,6 +133,15 @@ def _with_both_gates(earlier: ModuleResult | None, later: ModuleResult) -> Modul
         return later if later.accepted or later.refused_effects else replace(later, accepted=earlier.accepted)
     return replace(later, refused_effects=list(dict.fromkeys([*earlier.refused_effects, *later.refused_effects])),
                    accepted=[name for name in earlier.accepted if name in later.accepted or not later.refused_effects])
+
+
+def _outdated(result: JointResult) -> JointResult:
+    """Make the expectations unknown that were traced without the changes of a later use. Their breaks stay."""
+    if not result.paths:
+        return result
+    problem = EntryProblem("a later play or role changes rules, and its node_expect lacks this entry", is_certain=False)
+    entries = [entry._replace(problems=[*entry.problems, problem]) for entry in result.paths.entries]
+    return result._replace(paths=result.paths._replace(entries=entries))
 
 
 def _joined_result(earlier: JointResult, later: JointResult) -> JointResult:

@@ -74,7 +74,7 @@ def play(folders, number):
     chance, mode = random.Random(number), ("iptables", "nftables")[number % 2]
     old = Site.draw(chance)
     # In some rounds only pods fail, which must not stop the run.
-    new = old.without_ready_pods(0) if number % 5 == 2 else old.edited(chance)
+    new = old.with_failing_pods() if number % 5 == 2 else old.edited(chance)
     with ExitStack() as stack:
         network = PathNetwork(stack, KINDS[number % len(KINDS)], chance)
         drawn = {f"e{index}": Expected(chance, network, (old, new)) for index in range(40)}

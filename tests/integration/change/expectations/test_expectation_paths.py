@@ -117,7 +117,13 @@ def test_each_node_and_address_of_a_path_counts(pair, entry, run, state, text):
     ({"from": "outside", "to": "203.0.113.10:80"}, {"objects": export(externalTrafficPolicy="Local")}, "met", ""),
     ({"from": "outside", "to": "203.0.113.70:25"}, {"node1": {"mappings": [MAIL]}}, "broken", "no pod of this node"),
     (WEB, {"objects": export(pods=[])}, "unmet", "no ready endpoints"),
-    (WEB, {"objects": export(pods=["10.244.2.6"])}, "unmet", "no pod at 10.244.2.6"),
+    (WEB, {"objects": export(pods=["10.244.2.6"])}, "broken", "no pod at 10.244.2.6"),
+    (WEB, {"objects": export(pods=["10.244.2.5", "10.244.2.6"])}, "unmet", "1 expectation: 1 not met 2 nodes"),
+    (WEB, {"objects": export(ports=[{**PORTS[0], "name": "www"}])}, "broken", "no EndpointSlice with this port"),
+    (WEB, {"objects": {**export(), "items": [*export()["items"][:-1], endpoint_slice(service_name="other")]},
+           "hosts": ["node1"]}, "broken", "no EndpointSlice"),
+    ({"from": "node1", "to": "default/web"},
+     {**BLOCKED, "hosts": ["node2"], "objects": {**export(), "items": export()["items"][2:]}}, "broken", "other nodes"),
     (WEB, {"objects": export(pods=[f"10.250.2.{number}" for number in range(1, 200)]),
            "node1": {"cidrs": ["10.250.2.77/32"]}}, "broken", "blocked range 10.250.2.77")])
 def test_a_break_is_what_was_met_and_the_run_ends(pair, entry, run, state, text):

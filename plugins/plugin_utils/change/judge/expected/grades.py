@@ -59,6 +59,9 @@ def _misses_pod(start: Start, end: PathEnd) -> bool:
     way = end.way
     if way.translated_by or end.untraced:
         return False
+    if start.is_cluster_ip:
+        # A DNS cache has the address of its Service on each node.
+        return not way.has_listener
     return start.is_frontend or (start.needs_translation and not way.has_listener)
 
 

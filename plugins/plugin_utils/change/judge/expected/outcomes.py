@@ -7,13 +7,14 @@ Each connection of an entry gets a ``Grade`` for its whole path, once with the o
 A connection that is not met afterwards is *broken*, which stops the run, in these cases:
 
 1. Its grade is worse than before. A connection that is new to the entry inherits the old grade of the others.
-2. It has failed in part before, and now also fails on a host where it has worked.
+2. It has failed in part before, and now also fails on a host, or for an address, where it has worked.
 3. It is forbidden, and gets through for more clients or at more addresses.
 4. It certainly fails, and its nodes get their first rules.
 
-Ways that a node has excused, such as those to a pod that is gone, break nothing. If the run has not read all nodes, a
-destination that no sender can reach any more is a break, too. A break belongs to the receiver if its change alone is
-enough, and otherwise to the sender.
+The nodes only report which pods are missing. A pod that is gone does not count while the connection has another one.
+If it has none, that is a break if the old rules lead to a pod that is not known to be gone, unless the cluster itself
+says that no pod is ready. If the run may not have read all nodes, a destination that no sender can reach any more is a
+break, too. A break belongs to the receiver if its change alone is enough, and otherwise to the sender.
 
 For example, pods must reach shop/web, whose pod is on node2. A new blocked range on node2 drops the replies. The
 connection from node1 goes from ``MET`` to ``FAILED``, also with node1's old rules, so node2 breaks the entry.
@@ -28,7 +29,7 @@ from typing import NamedTuple
 
 from .....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
 from .....module_utils.expectations.results import EntryPaths, Fate, NodePaths, Start
-from .....module_utils.trace.model.ranges import subtract, union
+from .....module_utils.trace.model.ranges import ANY, Ranges, intersect, subtract, union
 from .grades import Grade, Graded, grade_ends
 from .paths import FleetPaths, PathEnd
 
@@ -56,6 +57,7 @@ class ExpectationResult(NamedTuple):
     scope: str = ""
     #: Whether it was not traced to its end.
     is_partial: bool = False
+    has_failed_before: bool = False
 
     @property
     def connections(self) -> list[str]:
@@ -69,7 +71,9 @@ class _Fleet:
     def __init__(self, hosts: Mapping[str, NodePaths]) -> None:
         self.hosts, self.after = hosts, FleetPaths(hosts, is_after=True)
         self.nodes = {paths.node for paths in hosts.values()}
-        self.is_whole = all(paths.node_count <= len(self.nodes) for paths in hosts.values())
+        node_count = max((paths.node_count for paths in hosts.values()), default=0)
+        #: Without Nodes in the objects, neither is known.
+        self.is_whole, self.lacks_nodes = 0 < node_count <= len(self.nodes), node_count > len(self.nodes)
 
     @cached_property
     def before(self) -> FleetPaths:
@@ -79,7 +83,7 @@ class _Fleet:
     def ends(self, paths: FleetPaths, host: str, start: Start, is_after: bool) -> list[PathEnd]:
         """Return the ends of a connection. ``is_after``: the side of its first host."""
         ends = list(paths.ends(host, start, start.sides.ways(is_after)))
-        if self.is_whole or not start.receivers or start.client == OUTSIDE or start.is_frontend:
+        if not self.lacks_nodes or not start.receivers or start.client == OUTSIDE or start.is_frontend:
             return ends
         # A node that was not read can have the floating IP.
         return [end._replace(untraced=end.untraced or "another node") if end.way.handover else end for end in ends]
@@ -112,7 +116,7 @@ class _EntryJudge:
             for problem in part.problems:
                 grade = Grade.FAILED if problem.is_certain else Grade.UNKNOWN
                 yield self._empty._replace(host=host, grade=grade, is_broken=problem.is_broken, reason=problem.reason,
-                                           scope=_scope("", grade))
+                                           scope=_scope("", grade), has_failed_before=problem.is_old)
         served = {start.label for _host, start in self._starts if not start.served_by}
         for host, start in self._starts:
             is_avoided = start.served_by and (start.label in served or not self._fleet.nodes >= {*start.served_by})
@@ -130,20 +134,32 @@ class _EntryJudge:
         if after.grade == Grade.MET:
             yield self._empty._replace(host=host, grade=Grade.MET, is_partial=after.is_partial)
             return
-        breaks = [] if start.is_excused else list(self._breaks(host, start, ends))
+        old_ends = self._fleet.ends(self._fleet.before, host, start, is_after=False)
+        if start.missing_endpoints:
+            after = after._replace(reason=start.missing_endpoints)
+        breaks = list(self._breaks(host, start, old_ends, _counted(ends)) if self._has_pods(start, ends)
+                      else self._lost_pods(host, start, old_ends, after))
         yield from breaks
         if not (breaks or start.has_vanished):
-            yield self._result(host, start, after)
+            has_failed = grade_ends(self._expectation, start, old_ends).grade > Grade.UNKNOWN
+            yield self._result(host, start, after)._replace(has_failed_before=has_failed)
 
-    def _breaks(self, host: str, start: Start, ends: Sequence[PathEnd]) -> Iterator[ExpectationResult]:
+    def _has_pods(self, start: Start, ends: Sequence[PathEnd]) -> bool:
+        return not (start.missing_endpoints or (self._expectation.works and all(end.way.lacks_pod for end in ends)))
+
+    def _lost_pods(self, host: str, start: Start, old: Sequence[PathEnd], after: Graded) -> Iterator[ExpectationResult]:
+        """Yield a break if the run takes a connection away from a pod that is still there, and leaves it none."""
+        had_pod = any(end.way.translated_by and end.way.fate in (Fate.PASSES, Fate.UNKNOWN) for end in _counted(old))
+        if had_pod and not start.is_unready:
+            yield self._result(host, start, after)._replace(is_broken=True, scope=_scope(start.label, after.grade))
+
+    def _breaks(self, host: str, start: Start, old_ends: Sequence[PathEnd],
+                new_ends: Sequence[PathEnd]) -> Iterator[ExpectationResult]:
         """Yield what the run causes."""
-        old_ends = self._fleet.ends(self._fleet.before, host, start, is_after=False)
-        new_ends = [end for end in ends if not end.way.is_excused]
         after = grade_ends(self._expectation, start, new_ends)
         if after.grade == Grade.MET:
             return
-        before = grade_ends(self._expectation, start,
-                            [end for end in old_ends if not end.way.is_excused] or old_ends).grade
+        before = grade_ends(self._expectation, start, _counted(old_ends) or old_ends).grade
         if start.is_new:
             before = self._grade_of_new(host, start)
         if not self._expectation.works and before >= Grade.PARTLY_FAILED:
@@ -152,7 +168,7 @@ class _EntryJudge:
             is_worse = after.grade > before
         if is_worse or self._fails_first_write(host, after):
             yield self._blamed(host, start, after, before)
-        elif self._expectation.works and after.grade == before == Grade.PARTLY_FAILED:
+        elif self._expectation.works and after.grade > Grade.UNKNOWN and _counted(old_ends) != new_ends:
             yield from self._further_breaks(host, start, old_ends, new_ends)
 
     def _opens_more(self, start: Start, old: Sequence[PathEnd], new: Sequence[PathEnd]) -> bool:
@@ -166,12 +182,16 @@ class _EntryJudge:
 
     def _further_breaks(self, host: str, start: Start, old: Sequence[PathEnd],
                         new: Sequence[PathEnd]) -> Iterator[ExpectationResult]:
-        """Yield a break if a connection that has failed in part now also fails on a host that the run changes."""
-        failed = {end.host for end in old if grade_ends(self._expectation, start, [end]).grade != Grade.MET}
-        worked = {end.host for end in old} - failed
-        after = grade_ends(self._expectation, start, [end for end in new if end.host in worked])
+        """Yield a break if a connection that has failed in part now also fails on another host or address."""
+        worked: list[PathEnd] = []
+        failed: list[PathEnd] = []
+        for end in _counted(old):
+            (worked if grade_ends(self._expectation, start, [end]).grade == Grade.MET else failed).append(end)
+        hosts = {end.host for end in worked} - {end.host for end in failed}
+        further = [end for end in new if end.host in hosts or _has_only_worked(end, worked, failed)]
+        after = grade_ends(self._expectation, start, further)
         if after.grade > Grade.UNKNOWN:
-            yield self._blamed(host, start, after._replace(grade=Grade.PARTLY_FAILED), Grade.MET)
+            yield self._blamed(host, start, after._replace(grade=min(after.grade, Grade.PARTLY_FAILED)), Grade.MET)
 
     def _fails_first_write(self, host: str, after: Graded) -> bool:
         """A node without rules has nothing that could get worse, so its first ones must meet the entry."""
@@ -221,6 +241,25 @@ class _EntryJudge:
                         reason = next((way.reason for way in new if way not in old), "")
                         yield self._empty._replace(host=host, grade=Grade.FAILED, is_broken=True, client="other nodes",
                                                    label=f"{address} {port}/{protocol}", reason=reason, scope=_ARRIVING)
+
+
+def _counted(ends: Sequence[PathEnd]) -> list[PathEnd]:
+    """Return the ends without those for which no rule is to blame."""
+    return [end for end in ends if not (end.way.lacks_pod or end.way.is_late)]
+
+
+def _addresses(end: PathEnd) -> tuple[Ranges, Ranges, Ranges]:
+    """Return the clients of a path, its destinations, and the endpoints behind these."""
+    way = end.way
+    if way.translated_by:
+        return way.sources, way.destinations, way.endpoints or ANY
+    return way.sources, way.endpoints or way.destinations, ANY
+
+
+def _has_only_worked(end: PathEnd, worked: Sequence[PathEnd], failed: Sequence[PathEnd]) -> bool:
+    """Return whether some addresses of a path are among those that have worked, and not among the failed ones."""
+    shared = (list(map(intersect, _addresses(end), _addresses(other))) for other in worked)
+    return any(all(part) and all(any(map(subtract, part, _addresses(other))) for other in failed) for part in shared)
 
 
 def _scope(label: str, grade: Grade) -> str:

@@ -80,12 +80,18 @@ class FleetPaths:
             ends = self._ends_of(_Step(host, handover._replace(nodes=()), handover.new_source or sources, address,
                                        protocol, nodes))
             if not ends:
-                yield PathEnd(host, way._replace(receivers=(address,)), "" if node == self._hosts[host].node else node)
+                endpoints = network_ranges(address) if node else way.endpoints
+                yield PathEnd(host, way._replace(receivers=(address,), endpoints=endpoints),
+                              "" if node == self._hosts[host].node else node)
             for end in ends:
                 yield _after(PathEnd(host, _with_way_back(way)), end)
 
     def _find_ends(self, step: _Step) -> list[PathEnd]:
         """Return the ends from the next node on; none if the run has no trace of that."""
+        return [end._replace(way=end.way._replace(endpoints=end.way.endpoints or network_ranges(step.address)))
+                for end in self._at_receiver(step)]
+
+    def _at_receiver(self, step: _Step) -> list[PathEnd]:
         receiver = self._receiver(step)
         if not receiver:
             return []
