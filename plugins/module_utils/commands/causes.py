@@ -73,6 +73,9 @@ def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
     if lost:
         try:
             search.result["use"] = _use([*lost, *search.lost_parts], whole)
+            if "unfinished" in search.result:
+                # The kernel forgets short connections within the time limit of the search.
+                search.result["use"].setdefault("unknown", search.result["unfinished"])
         except Exception as error:
             # Neither may a fault of the count.
             search.result["use"] = {"paths": {}, "unknown": one_line(error) or repr(error)}
@@ -182,7 +185,7 @@ class _Search:
         if not is_whole:
             place = part.content.comparison.destinations.place_of_all(part.content.changes, row.service)
             change = describe_row(row._replace(place=place), part.content, has_chains=False)
-            if part.content.is_loss:
+            if part.content.needs_use:
                 self.lost_parts.append((row_key(change), row, part.content))
         causes = []
         if part.step is not None:

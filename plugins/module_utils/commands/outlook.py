@@ -21,7 +21,7 @@ from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.outlook_fields import OutlookFields
-from ..reconcile.result import ModuleEdits
+from ..reconcile.result import ModuleEdits, may_need_use
 from ..reconcile.run import run_plan
 from ..reconcile.traffic import ALL_DESTINATIONS, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
@@ -88,10 +88,10 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
 
     if edits:
         joint = result["traffic"]
-        has_losses = joint["losses"] if joint else any(edit.get("has_losses") for edit in edits.values())
+        needs_use = may_need_use(joint) if joint else any(edit.get("needs_use") for edit in edits.values())
         # The search often needs no rows, so they are compared only on demand.
-        rows = list(described_rows()) if has_losses else []
-        lost = [(row_key(change), row, content) for row, content, change in rows if content.is_loss]
+        rows = list(described_rows()) if needs_use else []
+        lost = [(row_key(change), row, content) for row, content, change in rows if content.needs_use]
         result["nodenet_causes"] = find_causes(whole, runs, edits, rows or described_rows(), lost)
 
 
@@ -109,8 +109,16 @@ def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | No
             "cluster_cidrs": [cidr for change in whole.changes if has_new_pool
                               for cidr in _cluster_cidrs(change.after)],
             "addresses": [route.address for route in node.local_routes()],
+            "uplink_addresses": list(_uplink_addresses(node)) if has_new_pool else [],
             "routes": routes, "has_all_routes": has_all_routes,
             "pods": _places(node, [pod for side in (before, after) for pod in side.get(FLOATING_IPS, {}).values()])}
+
+
+def _uplink_addresses(node: NodeState) -> Iterator[str]:
+    network = node.read(NETWORK)
+    shared = {family: Surroundings.of(network, family).networks for family in network.routes}
+    return (route.address for route in node.local_routes()
+            if intersect(network_ranges(route.address), shared.get(str(family_of(route.address)), ())))
 
 
 def _places(node: NodeState, pods: Sequence[str]) -> dict[str, str]:

@@ -13,7 +13,7 @@ from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.kernel.backend import merge_backends
 from ..netfilter.kernel.iptables import NFT
 from ..netfilter.model import Tables
-from ..netfilter.nftables.model import EMPTY_TABLE, NftTable
+from ..netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
 from ..netfilter.nftables.spelling import without_counts
 from ..node_state.state import NodeState
 from ..trace.evaluate.rule_set import RuleSet
@@ -68,3 +68,14 @@ def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, 
             listing = None
         parts[name] = NativePart(dump.tables[name], listing or EMPTY_TABLE)
     return parts
+
+
+def other_tables(node: NodeState, rules: RuleSet) -> dict[str, NftTable]:
+    """Return the readable nftables tables for IP that belong neither to iptables, nor to kube-proxy or Calico."""
+    tables = {}
+    for kind, name in node.native_tables(rules.family):
+        is_own = name in ("kube-proxy", "calico") or name in rules.tables
+        if kind == "inet" or (kind == NFT_FAMILIES[rules.family] and not is_own):
+            with suppress(NetfilterError):
+                tables[f"{kind} {name}"] = for_trace(node.table(kind, name) or EMPTY_TABLE)
+    return tables

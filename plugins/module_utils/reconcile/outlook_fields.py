@@ -10,6 +10,9 @@ from typing import Any, NamedTuple, TypedDict
 
 from ..trace.compare.traffic import TrafficEffects
 
+#: Stands for all hosts outside the cluster in ``FoundUse.sources``.
+THE_OUTSIDE = "the outside"
+
 
 class PatchCause(NamedTuple):
     """An edit that changes connections. It reaches the controller as a list."""
@@ -44,15 +47,21 @@ class UsedPath(TypedDict):
     #: They are empty beyond the limit.
     arrives: str
     leaves: str
+    #: Address and port that the client connects to; empty beyond the limit.
+    destination: str
 
 
 class FoundUse(TypedDict, total=False):
-    """Who uses the losses of a node."""
+    """Who uses the losses of a node, and the connections that get another source."""
 
     #: By ``row_key`` of a row, and of each of its parts.
     paths: dict[str, list[UsedPath]]
     #: Why more connections may be lost than these.
     unknown: str
+    #: The rows with packets that the node does not track.
+    untracked: list[str]
+    #: For the rows that are no losses: the hosts that will see another source, each with that source.
+    sources: dict[str, list[tuple[str, str]]]
     #: The pools in which the node has pods.
     pools_with_pods: list[str]
     #: The names of clients by address. The controller adds them.
@@ -78,7 +87,7 @@ class FoundCauses(TypedDict, total=False):
     edited_entries: list[list[str]]
     #: Chain and text of the rules that no run has written.
     stray_rules: list[list[str]]
-    #: Only a node with losses has it.
+    #: Only a node with losses or new sources has it.
     use: FoundUse
 
 
@@ -95,6 +104,7 @@ class OutlookFields(_WithCauses):
     before: Mapping[str, Mapping[str, str]]
     after: Mapping[str, Mapping[str, str]]
     cluster_cidrs: Sequence[str]
+    uplink_addresses: Sequence[str]
     addresses: Sequence[str]
     routes: Sequence[tuple[str, str]]
     has_all_routes: bool

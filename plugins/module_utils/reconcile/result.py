@@ -140,10 +140,15 @@ class RunResult(NamedTuple):
         return {key: value for key, value in fields.items() if value is not None}
 
 
+def may_need_use(traffic: Mapping[str, Any]) -> bool:
+    """Return whether a field ``traffic`` has losses, or connections that get another source."""
+    return bool(traffic.get("losses") or {"masqueraded", "unmasqueraded"} & traffic.get("effects", {}).keys())
+
+
 def edits_in(results: Mapping[str, Mapping[str, Any]]) -> ModuleEdits:
     """Return what the search for causes needs of the results of those modules that change rules, by module."""
     return {name: {"options": result.get("option_changes") or [], "is_followed": bool(result.get("followed")),
-                   "has_losses": bool((result.get("traffic") or {}).get("losses"))}
+                   "needs_use": may_need_use(result.get("traffic") or {})}
             for name, result in results.items() if result.get("plan_sha256")}
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
@@ -20,7 +21,7 @@ from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects,
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import union
 from ..trace.model.values import network_ranges
-from .node_rules import nftables_tables
+from .node_rules import nftables_tables, other_tables
 
 #: No limit for the number of destinations.
 ALL_DESTINATIONS = sys.maxsize
@@ -55,7 +56,8 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(
         empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS)))
-    change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()))
+    change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
+                             other_tables=partial(other_tables, node, change.after))
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):

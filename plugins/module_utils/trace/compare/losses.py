@@ -125,6 +125,23 @@ class LossJudge:
                 hosts = endpoints if failure == Failure.UNMASQUERADED and endpoints else addresses
                 yield Part(sources, hosts, failure, lost is not None)
 
+    def new_sources(self, change: TrafficChange) -> list[tuple[Ranges, str]]:
+        """Return the hosts outside the cluster that will see another source of pods, each with its ``new_source``."""
+        packets, rules = change.who.packets, self._rules
+        old = {outcome.address: outcome.new_source for outcome in change.before if outcome.verdict == ACCEPT}
+        changed = [outcome for outcome in change.after
+                   if outcome.verdict == ACCEPT and old.get(outcome.address, outcome.new_source) != outcome.new_source]
+        if change.from_node or not changed:
+            return []
+        # The pods of a new pool have no connections yet, and its range may still have other hosts.
+        pods = self._old.all or union([rules.addresses.pods, self._around.own_pods])
+        if not intersect(packets.source, union([pods, self._around.own_pods])):
+            return []
+        inside = union([subtract(self._inside, self.pooled), pods, self._around.own_pods, rules.before.local,
+                        self._destinations.without_hosts, () if self._old.all else self._around.remote])
+        return [(hosts, outcome.new_source) for outcome in changed
+                if (hosts := subtract(outcome.address or packets.destination, inside))]
+
     def _is_to_left_address(self, change: TrafficChange) -> bool:
         """Return whether these are node ports of an address that has left. Its new owner gets the connections."""
         packets = change.who.packets

@@ -31,6 +31,7 @@ from .host_ports import displaced_parts, displaced_ports
 from .interface_filter import FilterChange, on_exits
 from .losses import Failure, LossJudge, Part
 from .other_networks import OtherNetworks
+from .other_programs import OtherPrograms
 from .outcomes import Side, as_masquerading, node_port_addresses
 from .reasons import LossReasons
 from .remote_pods import RemotePods
@@ -71,6 +72,11 @@ class RowContent(NamedTuple):
         return any(part.is_loss for part, _from_node in self.failing)
 
     @property
+    def needs_use(self) -> bool:
+        """Whether a reviewer must know who has these connections."""
+        return self.is_loss or any(map(self.comparison.judge.new_sources, self.changes))
+
+    @property
     def floating_ip(self) -> str:
         """The floating IP that the connections go to; usually empty."""
         addresses = union(change.who.packets.destination for change in self.changes)
@@ -93,16 +99,22 @@ class _Comparison:
         self.rules, self.service_of, self._summaries = rules, service_of, Summaries(budget)
         self.changes, self.unfinished = compare_traffic(rules.before, rules.after, limit, rules.changed_sets,
                                                         self._summaries, rules.destinations)
+        self.others = OtherPrograms(rules)
         try:
             self.changes = list(on_exits(self.changes, rules, self._summaries))
+            self.changes = [part for change in self.changes for part in self.others.corrected(change)]
         except NetfilterError as error:
             self.unfinished = self.unfinished or str(error)
         self.destinations = Destinations(rules)
         self.judge = LossJudge(rules, self.destinations)
         self.other_networks = OtherNetworks(rules, self.trace)
         self.lifts = LiftJudge(rules, self.destinations, service_of, self.trace)
-        self.reasons = LossReasons(rules, service_of)
         self.remote_pods = RemotePods(rules, self.destinations, self.trace)
+
+    @cached_property
+    def reasons(self) -> LossReasons:
+        """The reasons of losses, which can be rules of any program."""
+        return LossReasons(self.others.rules, self.service_of)
 
     @cached_property
     def _filter(self) -> FilterChange:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, TypedDict
 
-from ..evaluate.rule_set import RuleSet
+from ..evaluate.rule_set import AnyTables, RuleSet
 from ..model.ranges import ANY, Ranges
 from .address_names import AddressName
 from .pools import Pools
@@ -53,6 +53,8 @@ class RulesChange(NamedTuple):
     last_rules: Sequence[Callable[[], Sequence[RuleSet]]] = ()
     #: Whether the listeners stand for ports from which a rule may lead to a process of the node.
     follows_redirects: bool = False
+    #: Reads the nftables tables of other programs, see ``other_programs.py``. Raises ``NetfilterError``.
+    other_tables: Callable[[], AnyTables] = dict
 
 
 class _UnlistedChanges(TypedDict, total=False):

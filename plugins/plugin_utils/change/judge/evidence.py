@@ -36,6 +36,8 @@ class Outlook(NamedTuple):
     cluster_cidrs: Sequence[str]
     #: The ``PodPlace`` of each address that a floating IP leads to. A preview has none.
     pods: Mapping[str, str]
+    #: Its addresses in networks with other hosts. Only a host that gets a new pool returns them.
+    uplink_addresses: Sequence[str]
 
     def changes(self, kind: str) -> Iterator[tuple[str, str | None, str | None]]:
         """Yield each entry that changes, with its old and new value. None stands for no entry."""

@@ -79,8 +79,7 @@ def _floating_ip_warning(floating: FleetFloatingIP) -> str:
 def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[CausedChange]) -> Entry:
     """Return the entry for a pool. ``outlooks``: those of the hosts with this edit."""
     hosts, (sign, detail) = list(outlooks), _values(edit, {"masqueraded": "masqueraded", "": "not masqueraded"})
-    # The pool is the reason. That of a row can also name other pools.
-    lost = [row._replace(change=row.change._replace(reason="")) for row in rows if row.change.is_loss]
+    lost = _without_reasons(rows)
     own = [row for row in lost if row.change.failure == Failure.UNMASQUERADED and not row.change.service]
     effects = effect_lines([row for row in lost if row not in own], hosts)
     warnings = list(warnings_of([row.change for row in rows]))
@@ -90,7 +89,25 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
         effects.append(EffectLine("its addresses no longer count as the outside"))
     if sign == ADDED and edit.detail != WITHOUT_PODS:
         warnings += _outside_cluster_cidr(edit.name, outlooks.values())
-    return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name])
+        warnings += [] if own else _covered_nodes(edit.name, outlooks)
+    return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name],
+                 is_own_range=_is_own_range(edit))
+
+
+def _without_reasons(rows: Sequence[CausedChange]) -> list[CausedChange]:
+    """Return the losses of a pool, which is their reason. That of a row can also name other pools."""
+    return [row._replace(change=row.change._replace(reason="")) for row in rows if row.change.is_loss]
+
+
+def _is_own_range(pool: Edit) -> bool:
+    return pool.old is None and (bool(pool.new) or pool.detail == WITHOUT_PODS)
+
+
+def _covered_nodes(pool: str, outlooks: Mapping[str, Outlook]) -> Iterator[str]:
+    if addresses := [address for outlook in outlooks.values() for address in outlook.uplink_addresses
+                     if not _is_beyond(address, [pool])]:
+        yield (f"it covers the nodes' own network ({first_of(addresses)}). Other hosts there will see the addresses of "
+               "pods as the source, which needs a route back and may meet a firewall")
 
 
 def _pool_loss(edit: Edit, rows: Sequence[CausedChange]) -> str:

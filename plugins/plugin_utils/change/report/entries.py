@@ -94,8 +94,12 @@ class Entry(NamedTuple):
     #: The ``CausedChange`` of each loss, and who uses them; None if nobody has counted that.
     lost_rows: Sequence[Any] = ()
     use: LossUse | None = None
+    #: The other changes. Some can give hosts outside another source.
+    harmless_rows: Sequence[Any] = ()
     #: Whether what it adds cannot work. That is no loss, because it did not work before.
     is_faulty: bool = False
+    #: Whether it adds a range for the cluster's own use, in which no other host is expected.
+    is_own_range: bool = False
 
     @property
     def is_in_use(self) -> bool:

@@ -26,7 +26,7 @@ from .option_entries import drift_entry, option_entry
 from .refusal import harm_texts, with_rulings
 from .remark_entries import with_remarks
 from .service_entries import service_entries
-from .use import with_use
+from .use import with_new_sources, with_use
 
 _MAX_JOINED_LOSSES = 6
 _JOINED_KINDS = (EntryKind.FLOATING_IP, EntryKind.POOL, EntryKind.RANGE)
@@ -37,7 +37,8 @@ _ByHost = Mapping[str, Sequence[CausedChange]]
 def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict, remarks: Remarks,
               nodes: FleetNodes, equal_rules: Mapping[str, str]) -> list[Entry]:
     """Return the entries, the losses first. ``equal_rules``: see ``Fleet``."""
-    entries = [with_use(entry, hosts) for entry in _edit_entries(hosts, outlooks, verdict, nodes)]
+    entries = [with_new_sources(with_use(entry, hosts), hosts)
+               for entry in _edit_entries(hosts, outlooks, verdict, nodes)]
     entries += _equal_rules_notes(equal_rules, hosts)
     entries += _notes(hosts, entries, bool(remarks), nodes)
     entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
@@ -115,7 +116,8 @@ def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
     """Return an entry with what the verdict and a preview need to know of its changes."""
     hosts = set(entry.hosts)
     own_rows = [row for by_host in of_edits for host, rows in by_host.items() if host in hosts for row in rows]
-    entry = entry._replace(lost_rows=[row for row in own_rows if row.change.is_loss])
+    entry = entry._replace(lost_rows=[row for row in own_rows if row.change.is_loss],
+                           harmless_rows=[row for row in own_rows if not row.change.is_loss])
     return _with_subjects(entry, [row.change for row in own_rows])
 
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Says below a loss who uses it, from the connections that the nodes track. Clients outside are only counted."""
+"""Says who uses a loss or gets a new source, from the tracked connections. Clients outside are only counted."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ....module_utils.messages import join_first
-from ....module_utils.reconcile.outlook_fields import FoundUse, UsedPath
+from ....module_utils.reconcile.outlook_fields import THE_OUTSIDE, FoundUse, UsedPath
+from ....module_utils.trace.compare.effects import OF_SOURCES
 from ...common.report.host_ranges import compact_hosts
+from ...common.report.values import first_of
 from .causes import CausedChange, HostEdits
 from .entries import ADDED, Entry, EntryKind, LossUse, counted_as
 
@@ -25,12 +27,37 @@ def with_use(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
     if not counting:
         return entry
     paths = list(_each_once(_paths_of(entry, counting)))
-    unknown = {host: reason for host, use in counting.items() if (reason := use.get("unknown") or hosts[host].gap)}
+    unknown = _unknown_uses(entry, hosts, counting)
     texts = [_in_use(paths, entry, hosts)] if paths else []
     if unknown:
         texts.append(f"the use on {compact_hosts(unknown)} is unknown: {next(iter(unknown.values()))}")
     count = sum(path["connections"] for _row, path in paths)
     return entry._replace(use=LossUse("; ".join(texts) or _unused(entry, counting.values()), count, not unknown))
+
+
+def _unknown_uses(entry: Entry, hosts: Mapping[str, HostEdits], counting: Mapping[str, FoundUse]) -> dict[str, str]:
+    """Return why hosts can have more connections than they have counted."""
+    untracked = {row.host: "a rule exempts some of these packets from connection tracking" for row in entry.lost_rows
+                 if row.change.key in hosts[row.host].use.get("untracked", ())}
+    return {host: reason for host, use in counting.items()
+            if (reason := use.get("unknown") or hosts[host].gap or untracked.get(host))}
+
+
+def with_new_sources(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
+    """Return an entry with a warning if hosts outside the cluster will see another source address."""
+    nodes = {address for own in hosts.values() for address in own.addresses} if entry.harmless_rows else set()
+    seen = [(row, receivers, source) for row in entry.harmless_rows if not OF_SOURCES.isdisjoint(row.change.effects)
+            for receivers, source in hosts[row.host].use.get("sources", {}).get(row.change.key, ())
+            if receivers not in nodes]
+    if not seen:
+        return entry
+    rows, all_receivers, sources = zip(*seen, strict=True)
+    use = with_use(entry._replace(lost_rows=rows), hosts).use
+    if not use or (entry.is_own_range and not use.connections):
+        return entry
+    who = THE_OUTSIDE if THE_OUTSIDE in all_receivers else first_of(sorted(all_receivers))
+    return entry._replace(warnings=[*entry.warnings, f"{who} will see {first_of(sorted(sources))} as the source, which "
+                                                     f"needs a route back and may meet a firewall; {use.text}"])
 
 
 def _paths_of(entry: Entry, counting: Mapping[str, FoundUse]) -> _Paths:
@@ -65,10 +92,20 @@ def _each_once(paths: _Paths) -> Iterator[tuple[CausedChange, UsedPath]]:
 def _in_use(paths: _Paths, entry: Entry, hosts: Mapping[str, HostEdits]) -> str:
     total = counted_as(sum(path["connections"] for _row, path in paths), "connection", "connections")
     text = f"in use: {total} from {_clients(paths, hosts)}"
+    if entry.kind == EntryKind.RANGE or (entry.kind == EntryKind.POOL and entry.sign == ADDED):
+        return text + _busiest(paths)
     services = sorted({row.change.service_name for row, _path in paths})
     if all(services) and len({row.change.service_name for row in entry.lost_rows}) > 1:
         return f"{text}, to {join_first(services, _MAX_NAMES)}"
     return text
+
+
+def _busiest(paths: _Paths) -> str:
+    counts: Counter[str] = Counter()
+    for _row, path in paths:
+        counts[path["destination"]] += path["connections"]
+    names = sorted(filter(None, counts), key=lambda name: (-counts[name], name))
+    return f", to {join_first(names, _MAX_NAMES)}" if names else ""
 
 
 def _clients(paths: _Paths, hosts: Mapping[str, HostEdits]) -> str:

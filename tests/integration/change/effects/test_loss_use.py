@@ -127,7 +127,8 @@ def test_a_connection_over_two_nodes_counts_once(nodes):
     for client, address in (("pod1-244", "10.244.2.10"), ("pod1-244", "10.96.0.2"), ("pod1-244", "10.96.0.3")):
         nodes.connect(client, address)
     fleet = nodes.review(ranges=["10.244.2.0/24"])
-    assert uses(fleet) == [("blocked range 10.244.2.0/24", "in use: 3 connections from shop/report-0")]
+    assert uses(fleet) == [("blocked range 10.244.2.0/24", "in use: 3 connections from shop/report-0, "
+                                                           "to 10.244.2.10:80, 10.96.0.2:80, 10.96.0.3:80")]
     assert "it contains the endpoint 10.244.2.10" in lines(fleet)
 
 
@@ -169,7 +170,8 @@ def test_each_loss_has_its_reason(nodes):
                    "dropped by loadBalancerSourceRanges", "rejected by the rule `-d 172.20.0.50/32 -j REJECT",
                    f"it contains the floating IP {FLOATING} of node2"):
         assert any(reason in line for line in lines(fleet)), reason
-    assert uses(fleet)[0] == ("blocked range 198.51.100.64/28", "in use: 1 connection from 10.244.1.10")
+    assert uses(fleet)[0] == ("blocked range 198.51.100.64/28",
+                              f"in use: 1 connection from 10.244.1.10, to {FLOATING}:80")
 
 
 @pytest.mark.parametrize("is_masqueraded", [True, False])

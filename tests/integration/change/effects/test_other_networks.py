@@ -40,7 +40,8 @@ def warnings(planned, folder):
     record_plan(planned.plan(), folder / "results", "node1", Gate(["losses"]))
     entries = read_fleet(folder / "results", ["node1"], {}).entries
     assert entries
-    return [warning for entry in entries for warning in entry.warnings]
+    # Each new source also has a warning about its use.
+    return [warning for entry in entries for warning in entry.warnings if " will see " not in warning]
 
 
 @pytest.fixture
