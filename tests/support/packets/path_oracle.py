@@ -59,9 +59,9 @@ class Expected:
         old, new = ({probe: self._holds(probe, fates[probe], is_strict) for probe in self._needed(side, is_strict)}
                     for side, fates in enumerate((before, after)))
         if self._works:
-            # A frontend that has worked still counts when it vanishes.
-            new |= {probe: self._holds(probe, after[probe], is_strict) for probe, held in old.items()
-                    if held and probe not in self._offered(1)}
+            # A frontend that has worked, even in part, still counts when it vanishes.
+            new |= {probe: self._holds(probe, after[probe], is_strict) for probe in old
+                    if self._is_answered(probe, before[probe]) and probe not in self._offered(1)}
         if self._is_met(new):
             return {"met"}
         if self._works and self.services and (not self.services[1].is_ready or self.services[1].has_ended_pod):
@@ -76,7 +76,15 @@ class Expected:
         if not self._works:
             return old.get(probe, True) or (before[probe].answered < before[probe].sent
                                             and before[probe].receivers != after[probe].receivers)
-        return old.get(probe) or (before[probe].answered and not after[probe].answered)
+        return old.get(probe) or (self._is_answered(probe, before[probe])
+                                  and not self._is_answered(probe, after[probe]))
+
+    def _is_answered(self, probe, fate):
+        return fate.answered and not self._strays(probe, fate)
+
+    def _strays(self, probe, fate):
+        """Return the nodes on which a process gets what is meant for the pods of a Service."""
+        return fate.receivers & self._network.nodes.keys() if self.services and probe.address != CACHED else set()
 
     def _is_met(self, results):
         return all(results.values()) and bool(results or not self._works)
@@ -100,7 +108,7 @@ class Expected:
 
     def _holds(self, probe, fate, is_strict):
         """Only the strict reading calls a Service open if a host process has its port on an excluded address."""
-        strays = fate.receivers & self._network.nodes.keys() if self.services and probe.address != CACHED else set()
+        strays = self._strays(probe, fate)
         if not self._works:
             return not (fate.receivers if is_strict else fate.receivers - strays)
         is_masqueraded = probe.source not in fate.sources
