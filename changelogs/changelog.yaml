@@ -1088,8 +1088,80 @@ releases:
     release_date: '2027-01-02'
   0.10.0:
     changes:
+      breaking_changes:
+        - Change windows - A pinned ``apply`` stops if it lacks ``nodenet_strict``,
+          a probe or a setting of the guard that the play of the review had. Move
+          these variables to the inventory. ``plan.json`` has format 10.
+      bugfixes:
+        - Change windows - A failed probe shows its real error, and names the proxy
+          that it has used.
+        - Change windows - A lockout is also found behind a ``REDIRECT`` of the node,
+          and its refusal stops the whole batch.
+        - Change windows - A refusal of ``apply`` names the variables that only the
+          play of the review had.
+        - Change windows - Beside a running kube-proxy, a review offers no write that
+          must fail. Review and refusal name the handover, and the refused run changes
+          no sysctl.
+        - Change windows - Retiring a node without pods breaks no expectation of pods.
+        - Follow - A kind of Calico that the cluster has never had no longer counts
+          as outdated.
+        - Follow - An export in which only pods have moved is no change for Calico
+          modules with inline data.
+        - Follow - The steps back to kube-proxy keep what restores masquerading and
+          floating IPs. A removal of the node agent warns if it has such configurations.
+        - Modules - A member with ``nomatch`` in a set of the collection is repaired,
+          and no longer stops runs and healing.
+        - Modules - Chains that a kubelet has left in the old iptables backend give
+          a warning, and no longer stop a write.
+        - Modules - To restore the rules of the last run is no loss for a process
+          that listens on a port of a Service.
+        - Modules - ``calico_host_ips`` neither adds nor removes the link-local addresses
+          of veths on a bridge, so a replaced pod is no change and voids no plan.
+        - Modules - ``calico_masq`` deletes the UDP flows with an earlier ``nat_outgoing_address``
+          that has left the node.
+        - Modules - ``kube_nat_chains`` warns if it removes the rule that protects
+          a node with ``route_localnet``.
+        - Reviews - An endpoint that another program's nftables table drops is a loss.
+          No NAT address is promised if an earlier rule masquerades.
+        - Reviews - The use of a loss counts the clients in a blocked range, and is
+          unknown for untracked packets.
+        - Roles - A review that fails or is interrupted while it prints its last summary
+          ends with exit code 2, not 0.
+        - Roles - An invalid choice, number or boolean for a later module stops a
+          node before its first write.
+        - Roles - The units for restoring, healing, guards and ``nodenet-follow``
+          find a Python at each start, so they survive an upgrade of the distribution.
+          Run the roles ``node`` and ``follow`` once before such an upgrade. The units
+          log with the identifier ``nodenet``.
+        - Roles - ``node``, ``kube_nat`` and ``calico_nat`` take all their variables
+          as role parameters, also with a suffix.
+        - node_expect - An export without Nodes lifts no ``BREAK``, and an entry that
+          a later play lacks is unknown.
+        - node_expect - An input that takes a Service from its running pod is a ``BREAK``,
+          unless an EndpointSlice says that no pod is ready. So is an entry that fails
+          for more addresses.
+        - node_expect - Results are right for NodeLocal DNSCache, a port that a cluster
+          IP lacks, ``nodeport_addresses``, and bridges without hairpin mode or netfilter.
+      major_changes:
+        - 'Change windows - With ``node_probe_expectations: true``, ``apply`` and
+          the role ``node`` open the connections of ``node_expect`` before and after
+          a write, and roll back a batch that breaks one. The role then has a guard
+          and probes, and the canary of ``apply`` is a node that changes.'
+      minor_changes:
+        - Modules - ``node_agent`` returns ``launcher`` for your own systemd units.
+          Its result ``python`` names ``python3`` if that is the same interpreter.
+        - Reviews - A warning says which source address hosts outside the cluster
+          will see, and who uses them. A first pool that covers the nodes' network
+          gets one, too.
+        - Reviews - The use of a blocked range names its busiest destinations.
       release_summary: A write can try the real connections, and undoes itself if
         it breaks one.
     fragments:
       - 0.10.0.yml
+      - excuses.yml
+      - exit-hook.yml
+      - trials.yml
+      - upkeep-agent.yml
+      - upkeep-rules.yml
+      - upkeep.yml
     release_date: '2027-01-02'
