@@ -195,8 +195,7 @@ argument_specs:
         description:
           - Local addresses of the node and their interfaces. By default, the module
             reads them from the kernel.
-          - Required for O(calico_nat_state=rendered), which reads nothing from
-            a node.
+          - Required for O(calico_nat_state=rendered).
         type: list
         elements: dict
         options:
@@ -240,8 +239,7 @@ argument_specs:
         elements: str
       calico_nat_host_ips_workload_prefixes:
         description:
-          - Prefixes of the names of pod interfaces. Addresses of these interfaces
-            are not included.
+          - Prefixes of the names of pod interfaces.
           - Detected by default, from C(interfacePrefix).
         type: list
         elements: str
