@@ -61,7 +61,7 @@ def probe_connection(options: ProbeOptions) -> dict[str, Any]:
         if source is None:
             raise NetfilterError(f"source: no network namespace on this node has the address {options.source}")
         connection = Connection(source.address, destination.text, options.port,
-                                      protocol_for(options.protocol, options.port))
+                                protocol_for(options.protocol, options.port))
         try:
             tried = source.run(partial(attempt, connection, options.timeout, source.namespace is not None))
         except OSError as error:
