@@ -15,7 +15,7 @@ from ...sender.attempts import TCP, UDP
 from ...sender.limits import SENSITIVE_PORTS, NetworkAddresses, is_forbidden
 from ..connections import ConnectionFinder, ExpectedConnection, Unresolved
 from ..expectation import NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
-from ..layout import ClusterLayout, RunObjects, of_family
+from ..layout import ClusterLayout, RunObjects, is_within, of_family
 from ..results import ExpectationRequest, RequestedEntry
 from ..viewpoint import viewpoint_of
 from .records import EntryTargets, TrialSet, TrialTarget
@@ -86,7 +86,7 @@ class TargetFinder:
             return entry._replace(source_node=source)
         sources = [source] if as_network(source) else self._new.addresses_of(source)
         entry = entry._replace(sources=sources, source_node=self._new.node_of(sources[0]))
-        if not entry.source_node and self._new.has_clients_outside(source):
+        if not entry.source_node and self._new.has_clients_outside(source) and not is_within(source, self._order.pools):
             return entry._replace(gaps=["the controller cannot use the address of a client outside"])
         return entry
 
