@@ -48,6 +48,7 @@ from .written_services import WrittenServices
 
 #: If each node is a sender, each follows its connections only to so many others, which come next by name.
 _MOST_PEERS = 32
+_NO_SLICE = f"{NO_ENDPOINTS}, because the input has no EndpointSlice with this port"
 #: Connections that differ only in their address.
 _Group = list[ExpectedConnection]
 
@@ -168,7 +169,7 @@ class NodeCheck:
             return "", False
         if not any(backend.is_serving for backend in backends):
             is_unready = bool(backends) or self._layout.has_no_ready_pods(frontend)
-            return NO_ENDPOINTS if is_unready else "the input has no EndpointSlice with this port", is_unready
+            return NO_ENDPOINTS if is_unready else _NO_SLICE, is_unready
         local = [backend.is_serving for backend in backends if backend.node == self._node]
         if old and _needs_local_pod(connection) and _needs_local_pod(old[0]) and not any(local):
             return NO_LOCAL_ENDPOINTS, bool(local)

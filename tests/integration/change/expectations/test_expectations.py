@@ -112,7 +112,8 @@ def test_a_service_that_the_run_removes_is_broken_by_name_and_by_address(reviews
 @pytest.mark.slow
 def test_a_service_whose_pods_are_gone_or_not_ready_stops_no_write(reviews):
     unready = [endpoint_slice(endpoint("10.244.1.5", ready=False), service_name="api")]
-    assert reviews.review(node1={"endpoint_slices": unready}, node2={"endpoint_slices": []}) == {"partner": "unmet"}
+    empty = [endpoint_slice(service_name="api")]
+    assert reviews.review(node1={"endpoint_slices": unready}, node2={"endpoint_slices": empty}) == {"partner": "unmet"}
 
 
 @pytest.mark.slow
