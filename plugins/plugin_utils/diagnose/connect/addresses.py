@@ -30,7 +30,7 @@ class OwnAddresses:
                 self._pod_addresses.setdefault(pod.node, []).extend(pod.addresses)
         self._of_nodes = NetworkAddresses(address for node in nodes.values() for address in node.addresses)
         self._of_pods = NetworkAddresses([*pools, *(cidr for node in nodes.values() for cidr in node.pod_cidrs),
-                                          *(address for addresses in self._pod_addresses.values() for address in addresses)])
+                                          *(address for own in self._pod_addresses.values() for address in own)])
 
     def is_pod(self, address: str) -> bool:
         """Return whether a Pod has an address, or a pod CIDR or pool contains it and no node has it."""
