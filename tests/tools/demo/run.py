@@ -73,11 +73,11 @@ def main() -> None:
     playbook("apply", "-e", "nodenet_plan=.nodenet/plan.json")
     connect(is_changed=True)
     step("4. Roll back")
-    playbook("rollback")
+    playbook("rollback", only_result=True)
     connect(is_changed=False)
     step("5. Give shop/web a pod that does not listen. The review passes, but the write tries the connections")
     edit(DEAD_ENDPOINT)
-    output = playbook("apply", "-e", "node_probe_expectations=true", fails=True)
+    output = playbook("apply", "-e", "node_probe_expectations=true", fails=True, only_result=True)
     if "1 broken by this run" not in output:
         sys.exit("Apply has failed, but not for a broken connection.")
     connect(is_changed=False)
@@ -111,15 +111,17 @@ def edit(edits: list[tuple[str, str, str]]) -> None:
         print(f"{name:<14}", next(line.strip() for line in text.splitlines() if old in line).replace(old, new))
 
 
-def playbook(name: str, *options: str, is_quiet: bool = False, fails: bool = False) -> str:
+def playbook(name: str, *options: str, is_quiet: bool = False, fails: bool = False, only_result: bool = False) -> str:
     """Run a playbook, and return its output. Exit if its result is not the expected one."""
     command = ["ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{name}", *options]
-    print("$", *command, *([">/dev/null"] if is_quiet else []), flush=True)
+    print("$", *command, *([">/dev/null"] if is_quiet else []),
+          *(["| sed -n '/^result /,$p'"] if only_result else []), flush=True)
     done = subprocess.run(command, env={**os.environ, **ANSIBLE}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, timeout=900, check=False)
     is_expected = bool(done.returncode) == fails
     if not (is_quiet and is_expected):
-        print(done.stdout.rstrip(), flush=True)
+        start = done.stdout.find("\nresult ") + 1 if only_result and is_expected else 0
+        print(done.stdout[start:].rstrip(), flush=True)
     if not is_expected:
         sys.exit(f"The playbook {name} has ended with the unexpected code {done.returncode}.")
     return done.stdout
