@@ -1121,9 +1121,9 @@ releases:
           that has left the node.
         - Modules - ``kube_nat_chains`` warns if it removes the rule that protects
           a node with ``route_localnet``.
-        - Reviews - An endpoint that another program's nftables table drops is a loss.
+        - Change windows - An endpoint that another program's nftables table drops is a loss.
           No NAT address is promised if an earlier rule masquerades.
-        - Reviews - The use of a loss counts the clients in a blocked range, and is
+        - Change windows - The use of a loss counts the clients in a blocked range, and is
           unknown for untracked packets.
         - Roles - A review that fails or is interrupted while it prints its last summary
           ends with exit code 2, not 0.
@@ -1135,12 +1135,12 @@ releases:
           log with the identifier ``nodenet``.
         - Roles - ``node``, ``kube_nat`` and ``calico_nat`` take all their variables
           as role parameters, also with a suffix.
-        - node_expect - An export without Nodes lifts no ``BREAK``, and an entry that
+        - Change windows - An export without Nodes lifts no ``BREAK``, and an entry that
           a later play lacks is unknown.
-        - node_expect - An input that takes a Service from its running pod is a ``BREAK``,
+        - Change windows - An input that takes a Service from its running pod is a ``BREAK``,
           unless an EndpointSlice says that no pod is ready. So is an entry that fails
           for more addresses.
-        - node_expect - Results are right for NodeLocal DNSCache, a port that a cluster
+        - Change windows - Results are right for NodeLocal DNSCache, a port that a cluster
           IP lacks, ``nodeport_addresses``, and bridges without hairpin mode or netfilter.
       major_changes:
         - 'Change windows - With ``node_probe_expectations: true``, ``apply`` and
@@ -1150,10 +1150,10 @@ releases:
       minor_changes:
         - Modules - ``node_agent`` returns ``launcher`` for your own systemd units.
           Its result ``python`` names ``python3`` if that is the same interpreter.
-        - Reviews - A warning says which source address hosts outside the cluster
+        - Change windows - A warning says which source address hosts outside the cluster
           will see, and who uses them. A first pool that covers the nodes' network
           gets one, too.
-        - Reviews - The use of a blocked range names its busiest destinations.
+        - Change windows - The use of a blocked range names its busiest destinations.
       release_summary: A write can try the real connections, and undoes itself if
         it breaks one.
     fragments:
