@@ -12,7 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import MOST_STEPS
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import traffic_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget
 from support.samples.policy_nodes import CHANGES, changed_node
 

@@ -29,7 +29,8 @@ from ..reconcile.result import ModuleEdits
 from ..reconcile.use import LostRow, find_use
 from ..reconcile.whole_run import WholeRun
 from ..trace.compare.effects import STOPS
-from ..trace.compare.rows import Row, RowContent, describe_row
+from ..trace.compare.row_fields import describe_row
+from ..trace.compare.rows import Row, RowContent
 from ..trace.compare.series import OwnedPart, Series
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import row_key

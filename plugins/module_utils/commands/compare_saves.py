@@ -17,7 +17,7 @@ from ..netfilter.errors import BackendError
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.nftables.model import NftTable
 from ..node_state.from_files import SavedState
-from ..trace.compare.rows import traffic_of
+from ..trace.compare.row_fields import traffic_of
 from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.parse.from_iptables import ipsets_in

@@ -72,7 +72,8 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
                  compares_all: bool, edits: ModuleEdits | None) -> None:
     """Add the joint effect and its causes, as far as they are asked for. Both need the same comparison."""
     # The daily run has no changes, and loads none of this code.
-    from ..trace.compare.rows import compared_rows, describe_row, describe_rows, listed_rows
+    from ..trace.compare.row_fields import describe_row, describe_rows, listed_rows
+    from ..trace.compare.rows import compared_rows
     from .causes import DescribedRow, find_causes
 
     limit = ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS

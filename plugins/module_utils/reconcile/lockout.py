@@ -40,7 +40,7 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
     listeners = _listeners_of_ansible(context.node, connection)
     if not listeners:
         return {}
-    from ..trace.compare.rows import traffic_of
+    from ..trace.compare.row_fields import traffic_of
 
     traffic = traffic_of((_to_listeners(with_surroundings(change, context.node), listeners)
                           for change in plan.rules_changes()), plan.service_of)

@@ -45,7 +45,7 @@ def traffic_on(node: NodeState, changes: Iterable[RulesChange], service_of: Call
                limit: int = MOST_DESTINATIONS) -> TrafficEffects:
     """Return the result of ``traffic_of``, with what the node knows about the hosts and pools around it."""
     # A run without changes loads no code that compares traffic.
-    from ..trace.compare.rows import traffic_of
+    from ..trace.compare.row_fields import traffic_of
 
     return traffic_of((with_surroundings(change, node) for change in changes), service_of, limit)
 

@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.nftables_changes import changed_part
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import traffic_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from conformance.cases import NFT_VERSION, Case, all_cases, cluster_for, nft_options_for

@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import MOST_STEPS, compare_traffic
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import traffic_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses, RulesChange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet

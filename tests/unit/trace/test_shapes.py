@@ -24,7 +24,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
     NftTable,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import affected, difference
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import compared_rows, describe_row
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import describe_row
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import compared_rows
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.series import Series
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.service_names import ServiceNames
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange

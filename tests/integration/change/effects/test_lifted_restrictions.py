@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import row_fields
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
@@ -111,6 +111,6 @@ def test_exactly_the_edits_that_lift_a_restriction_warn(tmp_path, edit, family, 
 
 
 def test_a_change_beyond_the_limit_of_the_list_warns(tmp_path, monkeypatch):
-    monkeypatch.setattr(rows, "_MAX_CHANGES", 0)
+    monkeypatch.setattr(row_fields, "_MAX_CHANGES", 0)
     old, new, expected = edits(IPV4)["last source range"]
     assert warnings(tmp_path, IPV4, "iptables", old, new) == expected

@@ -8,7 +8,7 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import row_fields
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
@@ -105,7 +105,7 @@ def test_only_an_edit_that_brings_the_address_into_a_network_warns(host, tmp_pat
 
 
 def test_a_network_behind_a_router_and_changes_beyond_the_limit_are_named(host, tmp_path, monkeypatch):
-    monkeypatch.setattr(rows, "_MAX_CHANGES", 0)
+    monkeypatch.setattr(row_fields, "_MAX_CHANGES", 0)
     host.add_interface("eth1", ["198.51.100.11/25"])
     run_ip(host, ["route add 203.0.113.0/24 via 198.51.100.1", "route add 10.244.2.0/24 via 198.51.100.12"])
     modules(host, tmp_path, nas="203.0.113.9").results(check=False)

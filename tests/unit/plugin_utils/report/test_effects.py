@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import traffic_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
