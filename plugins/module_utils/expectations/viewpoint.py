@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import ip_interface
 
 from ..netfilter.kernel.routes import OVERLAYS
@@ -13,7 +13,7 @@ from ..netfilter.model import FAMILIES
 from ..node_state.parts.network import Network
 from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
 from ..trace.compare.surroundings import Surroundings
-from ..trace.compare.traffic import RulesChange
+from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import intersect, only
 from ..trace.model.routing import UNICAST, Routing
 from ..trace.model.values import INTERNET, network_ranges
@@ -65,10 +65,10 @@ def _outside(network: Network, family: str, own_networks: Sequence[str]) -> str:
     return str(next((host for host in own.network.hosts() if host != own.ip), INTERNET[family]))
 
 
-def with_node_ports(view: Viewpoint, changes: Sequence[RulesChange]) -> Viewpoint:
-    """Add the addresses of node ports. The old rules come first, because clients use the addresses that these have."""
+def with_node_ports(view: Viewpoint, all_rules: Iterable[RuleSet]) -> Viewpoint:
+    """Add the addresses of node ports. Pass the old rules first, because clients use the addresses of these."""
     selected = []
-    for rules in (side for change in changes for side in (change.before, change.after)):
+    for rules in all_rules:
         own = of_family(view.addresses, rules.family)
         if own[1:] and has_proxy_rules(rules):
             listed = node_port_addresses(rules)

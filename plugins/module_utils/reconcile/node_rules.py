@@ -71,11 +71,11 @@ def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, 
 
 
 def other_tables(node: NodeState, rules: RuleSet) -> dict[str, NftTable]:
-    """Return the readable nftables tables for IP that belong neither to iptables, nor to kube-proxy or Calico."""
-    tables = {}
-    for kind, name in node.native_tables(rules.family):
-        is_own = name in ("kube-proxy", "calico") or name in rules.tables
-        if kind == "inet" or (kind == NFT_FAMILIES[rules.family] and not is_own):
-            with suppress(NetfilterError):
-                tables[f"{kind} {name}"] = for_trace(node.table(kind, name) or EMPTY_TABLE)
-    return tables
+    """Return the nftables tables for IP that belong neither to iptables, nor to kube-proxy or Calico.
+
+    Raises ``NetfilterError`` if one cannot be read.
+    """
+    own = {"kube-proxy", "calico", *rules.tables}
+    return {f"{kind} {name}": for_trace(node.table(kind, name) or EMPTY_TABLE)
+            for kind, name in node.native_tables(rules.family)
+            if kind == "inet" or (kind == NFT_FAMILIES[rules.family] and name not in own)}

@@ -9,6 +9,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
+from ...kube_proxy.all_rules import read_all_rules
+from ...netfilter.errors import NetfilterError
+from ...netfilter.model import FAMILIES
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
 from ...sender.attempts import TCP, UDP
@@ -17,7 +20,7 @@ from ..connections import ConnectionFinder, ExpectedConnection, Unresolved
 from ..expectation import NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
 from ..layout import ClusterLayout, RunObjects, is_within, of_family
 from ..results import ExpectationRequest, RequestedEntry
-from ..viewpoint import viewpoint_of
+from ..viewpoint import viewpoint_of, with_node_ports
 from .records import EntryTargets, TrialSet, TrialTarget
 
 #: Of all nodes, or all pods of a headless Service, a node tries so many: its own, then those of the next nodes by name.
@@ -34,6 +37,10 @@ class TargetFinder:
         self._layout = ClusterLayout(objects.after, request.pods)
         self._node = request.node_among(self._layout.nodes, node.hostname())
         self._view = viewpoint_of(node.read(NETWORK), self._layout, self._node, request)
+        families = [family for family in FAMILIES if len(of_family(self._view.addresses, family)) > 1]
+        # Without readable rules, the first address is tried. The result says so if it does not work before the write.
+        with suppress(NetfilterError):
+            self._view = with_node_ports(self._view, [read_all_rules(node, family)[0] for family in families])
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if objects.before is not None:
             self._old = ConnectionFinder(ClusterLayout(objects.before, request.pods), self._view)

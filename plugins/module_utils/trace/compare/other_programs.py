@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from functools import cached_property
 
 from ...netfilter.errors import NetfilterError
@@ -37,23 +36,31 @@ class OtherPrograms:
 
     def __init__(self, rules: RulesChange) -> None:
         self._compared, self._summaries = rules, Summaries(Budget(MOST_STEPS))
+        self._read_error = ""
+        #: Why a change may have a loss that ``corrected`` has not found; usually empty.
+        self.unfinished = ""
 
     @cached_property
     def rules(self) -> RulesChange:
         """The compared rules, and the tables of other programs."""
         rules = self._compared
-        with suppress(NetfilterError):
+        try:
             if tables := rules.other_tables():
                 before, after = (side.with_tables({**tables, **side.tables}) for side in (rules.before, rules.after))
                 return rules._replace(before=before, after=after)
+        except NetfilterError as error:
+            self._read_error = str(error)
         return rules
 
     def corrected(self, change: TrafficChange) -> list[TrafficChange]:
         """Return what really happens to the connections of a change."""
         old, new = ({(outcome.address, outcome.port) for outcome in shares if outcome.address}
                     for shares in (change.before, change.after))
-        if old and new and old != new and self.rules is not self._compared:
-            return self._with_stops(change)
+        if old and new and old != new:
+            if self.rules is not self._compared:
+                return self._with_stops(change)
+            if self._read_error and new - old:
+                self.unfinished = f"a table of another program may stop the way to a new endpoint: {self._read_error}"
         if not (old or new) and effects(change.before, change.after) == (Effect.MASQUERADED,) and self._exits:
             return self._where_it_applies(change)
         return [change]

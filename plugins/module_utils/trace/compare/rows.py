@@ -93,6 +93,7 @@ class FamilyComparison:
         try:
             self.changes = list(on_exits(self.changes, rules, self._summaries))
             self.changes = [part for change in self.changes for part in self.others.corrected(change)]
+            self.unfinished = self.unfinished or self.others.unfinished
         except NetfilterError as error:
             self.unfinished = self.unfinished or str(error)
         self.destinations = Destinations(rules)

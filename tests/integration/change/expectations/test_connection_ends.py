@@ -11,6 +11,8 @@ from itertools import count
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
@@ -173,3 +175,16 @@ def test_no_source_is_promised_that_an_earlier_rule_prevents(site):
     connection, (source, _port) = site.server.accept()
     connection.close()
     assert source == "192.0.2.11"
+
+
+def test_a_table_that_cannot_be_read_may_drop_a_new_endpoint(site, monkeypatch):
+    def refuse(_state, family, name):
+        raise NetfilterError(f"nft cannot list the table {family} {name}")
+
+    site.write(pods=[POD, "10.244.1.5"])
+    site.host.exec("nft", "table inet site { chain f { type filter hook forward priority 5; }; }")
+    monkeypatch.setattr(KernelState, "_list_table", refuse)
+    site.review(pods=[POD])
+    assert "inet site" not in site.text
+    site.review(pods=[SERVER])
+    assert "nft cannot list the table inet site" in site.text
