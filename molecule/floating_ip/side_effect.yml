@@ -3,6 +3,14 @@
   hosts: nodes
   vars:
     pods_file: pods-changed.yml
+    # Converge has used annotations. This one list serves both nodes.
+    mappings:
+      - {external: 198.51.100.10, endpoint: default/web-1-2}
+      - {external: "2001:db8:5::10", endpoint: default/web-1-2}
+      - {external: 198.51.100.20, endpoint: default/api-2}
+      - {external: "2001:db8:5::20", endpoint: default/api-2}
+      - {external: 198.51.100.140, endpoint: default/web-2-1}
+      - {external: "2001:db8:5:0:8000::40", endpoint: default/web-2-1}
   tasks:
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply.yml

@@ -25,6 +25,7 @@ from ..module_utils.cluster.listing import Listing
 from ..module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ..module_utils.cluster.reduce import has_calico, with_proxy_config
 from ..module_utils.felix.detect.sources import enables_floating_ips
+from ..module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ..module_utils.messages import short_repr
 from ..modules.cluster_snapshot import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
@@ -35,11 +36,12 @@ from ..plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
 from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
 from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
+from ..plugin_utils.common.cluster.saved_pods import saved_pod_directory
 from ..plugin_utils.common.cluster.selection import select, title
 from ..plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
 from ..plugin_utils.common.cluster.time_limit import TimeLimit
-from ..plugin_utils.common.files import file_errors
+from ..plugin_utils.common.files import file_errors, sha256_in_name
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 
 if TYPE_CHECKING:
@@ -59,6 +61,8 @@ class ActionModule(ActionBase):
     _limit: TimeLimit
     #: The playbook plan sets this for a preview. It gets the objects, and no snapshot is written to ``dest``.
     preview: PreviewInput | None = None
+    #: The playbooks set this if a host has mappings of floating IPs, which are compared with the Pods.
+    has_mappings = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Create a snapshot and return the module's result."""
@@ -86,6 +90,7 @@ class ActionModule(ActionBase):
         if not listings:
             for message in find_mistakes(items):
                 display.warning(f"{source}: {message}")
+        pods, items = self._pod_directory(options, source, items, listings)
         guards, calico, read = Guards(options["audit"]), has_calico(items), {*kinds_read(items), *listings}
         selected = select(items, options["select"])
         services = _services(selected)
@@ -93,7 +98,7 @@ class ActionModule(ActionBase):
             _check_kinds(source, items, services, guards)
         if self.preview:
             return {"changed": False, "source": source, "services": len(services), "calico": calico,
-                    **self.preview.store(items, read, options)}
+                    **self.preview.store(items, read, options, pods)}
         unselected, items = items, selected
         overlaps = _check_overlaps(items, options, guards)
         lost = guards.lost_services(folder, services, max_loss)
@@ -106,7 +111,7 @@ class ActionModule(ActionBase):
         reduced = reduce_objects(items)
         data = compress(source, with_markers(reduced, read))
         note_versions(hashlib.sha256(data).hexdigest(), source, items)
-        snapshot = folder.write(data)
+        snapshot = folder.write(data, pods)
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
             note_pod_addresses(snapshot.sha256, unselected)
@@ -118,6 +123,20 @@ class ActionModule(ActionBase):
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
                 "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
                 "changes": changes, "notes": guards.notes, "workloads": workloads}
+
+    def _pod_directory(self, options: dict[str, Any], source: str, items: list[Any],
+                   listings: dict[str, Listing]) -> tuple[PodDirectory, list[Any]]:
+        """Return the index, and the objects for the snapshot. These are the same whichever hosts have mappings."""
+        if sha256_in_name(source):
+            return saved_pod_directory(source), items
+        index = PodDirectory.of(items, has_all="Pod" in listings)
+        if "Pod" not in listings or self._has_kinds or self._needs_pods(options, items):
+            return index, items
+        del listings["Pod"]
+        return index, [item for item in items if item["kind"] != "Pod"]
+
+    def _reads_pods(self, options: dict[str, Any], items: list[Any]) -> bool:
+        return (self.has_mappings and not self._has_kinds) or self._needs_pods(options, items)
 
     def _audit_input(self, options: dict[str, Any], listings: dict[str, Listing]) -> AuditInput | None:
         """Return what reads and stores the rest of an audit's input; None for a plan, which must not load that code."""
@@ -147,8 +166,8 @@ class ActionModule(ActionBase):
         if options.get("api") is not None:
             self._limit = TimeLimit(options["api"])
             source, items = read_api(**options["api"], warnings=warnings, listings=listings, limit=self._limit,
-                                     needs_pods=partial(self._needs_pods, options),
-                                     **(self.preview.api_arguments() if self.preview else {}))
+                                     needs_pods=partial(self._reads_pods, options),
+                                     **(self.preview.api_arguments(self.has_mappings) if self.preview else {}))
         elif options.get("objects") is not None:
             warnings += mistyped_kinds("objects", options["objects"])
             source, items = "objects", in_one_group(with_proxy_config(options["objects"]), warnings)

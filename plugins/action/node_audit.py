@@ -49,6 +49,7 @@ from ..plugin_utils.common.cluster.pod_names import name_endpoints
 from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
 from ..plugin_utils.common.cluster.sources import find_on_controller
 from ..plugin_utils.common.files import once_per_run
+from ..plugin_utils.common.node.mapped_pods import MappedPods
 from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
 from ..plugin_utils.common.runtime.python import run_on_node
@@ -193,6 +194,7 @@ class ActionModule(ActionBase):
         if paths and not params["remote_src"]:
             source = reduce_files(find_on_controller(self, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)
             request.clusters[source.sha256] = read_file(source.path)
+            params.update(MappedPods(params, source.path).arguments())
             params["node_candidates"] = node_candidates(source.path, params["node_name"], self._variables,
                                                         not self._task.delegate_to)
         request.modules[name] = {**params, "cluster": ",".join(paths or ()) or None,

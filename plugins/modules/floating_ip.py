@@ -27,7 +27,8 @@ extends_documentation_fragment:
 options:
   mappings:
     description:
-      - The floating IPs of the pods on this node. Either O(mappings) or O(objects) replaces those in O(cluster).
+      - Floating IPs, each with the name or the address of its pod. Either O(mappings) or O(objects) replaces
+        those in O(cluster).
     type: list
     elements: dict
     suboptions:
@@ -36,12 +37,19 @@ options:
         type: str
         required: true
       internal:
-        description: The address of the pod, of the same family.
+        description: A fixed address of the pod, of the same family. The module warns if O(cluster) contradicts it.
         type: str
-        required: true
       endpoint:
-        description: Name of the pod for messages.
+        description:
+          - The pod as C(NAMESPACE/NAME). Its address and node come from the Pods in O(cluster), or else from an
+            endpoint. Only that node gets the rule, and none does if the pod is gone.
+          - Beside O(mappings[].internal), this can be any text.
         type: str
+  named_pods:
+    description:
+      - The nodes and addresses of the pods that O(mappings) names.
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: dict
   objects:
     description:
       - WorkloadEndpoint objects, or Pod objects with the annotation C(cni.projectcalico.org/floatingIPs). Objects of
@@ -53,7 +61,8 @@ options:
       - Whether the task lists all floating IPs of the node. With V(true), the module removes all others, and
         O(state=absent) removes all its rules.
       - With V(false), the task adds, changes or removes only the floating IPs in its input. A mapping replaces
-        the one with the same external address. O(state=absent) removes a mapping if both addresses match.
+        the one with the same external address. O(state=absent) removes a mapping if its pod matches, too. A name is
+        looked up only when its task runs.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         floating IPs.
       - The rest of this description also holds for M(metal.nodenet.calico_masq) and
@@ -111,8 +120,9 @@ EXAMPLES = r"""
   metal.nodenet.floating_ip:
     mappings:
       - external: 198.51.100.10
-        internal: 10.244.1.5
         endpoint: default/web-1
+    cluster: files/cluster.json
+    node_name: "{{ inventory_hostname }}"
 
 - name: Read the floating IPs from the annotations of pods
   metal.nodenet.floating_ip:

@@ -28,6 +28,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import (
+    PodDirectory,
+    PodLocation,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
@@ -71,10 +75,11 @@ FILES = {
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
-    "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS}
+    "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS,
+    "pods-*": formats.POD_DIRECTORY}
 #: Keys of mappings whose own keys are data.
 BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes",
-           "stamps"}
+           "stamps", "pods"}
 #: Keys of values that have a format of their own.
 NESTED = {"applied", "items"}
 
@@ -122,6 +127,7 @@ def current_formats(folder):
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
     for kind in (formats.CLUSTER_STAMPS, formats.SNAPSHOT_VERSIONS):
         found[kind.name].update(" ".join(packed._fields) for packed in (KindVersions, ObjectVersion))
+    found[formats.POD_DIRECTORY.name].update(" ".join(kind._fields) for kind in (PodDirectory, PodLocation))
     found[formats.RUNTIME_RECORD.name].update(
         _to_json(FlowSelector("ipv4", frozenset(), 0, frozenset(), "", "", untranslated=True)))
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))

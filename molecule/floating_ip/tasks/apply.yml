@@ -2,6 +2,7 @@
 - name: Apply floating IPs
   metal.nodenet.floating_ip:
     cluster: "{{ pods_file }}"
+    mappings: "{{ mappings | default(omit) }}"
     node_name: "{{ inventory_hostname }}"
     dataplane: "{{ calico_dataplane }}"
     backend: "{{ netfilter_backend }}"

@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ..cluster.input import ClusterFile, cluster_objects, read_input
-from ..cluster.kinds import markers
+from ..cluster.kinds import markers, names_of_pods
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
 from ..reconcile.states import ModuleOptions
@@ -24,7 +24,7 @@ from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, FOLLOW_UNSAVED, has_r
 from ..state_dir import FOLLOW, StateDir
 from .commit_confirm.guard import configurations_in_force
 from .follow.followed import FollowedObjects, has_unsaved_objects, objects_for
-from .follow.resources import follows_cluster, needed_resources
+from .follow.resources import follows_cluster, names_pods, needed_resources
 from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
 from .installed_agent import agent_path, check_agent, reads_current_formats
 from .last_applied import Configuration, cluster_copy
@@ -78,7 +78,7 @@ def is_followed_node(state_dir: StateDir) -> bool:
 
 def may_be_followed(task: ModuleOptions) -> bool:
     """Return whether the follower could write the rules of a task."""
-    if task.has_inline_data:
+    if task.has_inline_data and not names_of_pods(getattr(task, "mappings", None)):
         return False
     has_cluster = task.state == "present" and bool(task.cluster) and task.exclusive and not task.saves
     return has_cluster and not task.is_audit and is_followed_node(StateDir(task.state_dir))
@@ -144,9 +144,12 @@ def _newest_objects(state_dir: StateDir, present: Configuration, answer: Followe
     objects = objects_for(present, saved.read([present]))
     refusal = (f"{problem}, and the rules can be newer than its saved objects. So this run does not change them. "
                f"{_HOW_TO_UPDATE}")
+    if objects is None and names_pods(present) and answer.state == FollowerState.OUTDATED:
+        # It has never got the Pods, as without the right to list them. The rules must not keep an old address.
+        return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     if has_unsaved_objects(present):
         return FollowedInput(objects or {}, warning, refusal, is_unsaved=True)
-    if objects is None and not saved.changed_at():
+    if objects is None and (not saved.changed_at() or names_pods(present)):
         # The follower has never written, so the rules have the objects of an earlier run.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     return FollowedInput(objects or _stored_objects(present), warning, refusal)

@@ -73,6 +73,8 @@ class Configuration(NamedTuple):
         stored = {name: value for name, value in options.to_params().items() if name not in _SINGLE_RUN}
         if module in _ALLOW_EMPTY_ONCE:
             stored.pop("allow_empty", None)
+        if not stored.get("named_pods"):
+            stored.pop("named_pods", None)
         return cls(module, stored, options.cluster_sha256 or None, explicit=sorted(explicit))
 
     def options_for_rerun(self, table: type[ModuleOptions]) -> ModuleOptions:

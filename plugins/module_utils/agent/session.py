@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 
 from ..cluster.input import cluster_objects
+from ..cluster.kinds import LOCAL_POD
 from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
@@ -319,12 +320,20 @@ class _Session:
         configuration, cluster_file = last_applied.refer_to_copy(self._state_dir, configuration)
         if last_applied.is_stored(self._state_dir, configuration, self._is_guarded):
             return False
-        if self._has_only_newer_export(configuration):
+        if self._has_only_newer_export(configuration) or self._has_only_moved_pods(configuration):
             return False
         if not options.check_mode:
             self._before_write()
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
+
+    def _has_only_moved_pods(self, new: Configuration) -> bool:
+        """Return whether only the places of named pods differ, which the follower knows better."""
+        pods = (self._stored.params or {}).get("named_pods")
+        if not (pods and new.params and LOCAL_POD in (self._followed.objects or ())):
+            return False
+        with_old_pods = new._replace(params={**new.params, "named_pods": pods})
+        return last_applied.is_stored(self._state_dir, with_old_pods, self._is_guarded)
 
     def _has_only_newer_export(self, new: Configuration) -> bool:
         """Return whether a Calico module with its own entries gets the same rules from a followed node's stored file.

@@ -19,7 +19,7 @@ from ..messages import one_line, short_repr, without_keys
 from ..stored.format import StateError
 from ..stored.formats import CLUSTER_SNAPSHOT
 from .fields import typed_items
-from .kinds import markers
+from .kinds import markers_of_empty_list
 from .transcript import only_documents
 
 EXPORT_ADVICE = "Export it again: kubectl get nodes,services,endpointslices -A -o json > cluster.json"
@@ -117,7 +117,7 @@ def list_items(path: str, documents: Iterable[Any]) -> list[Any]:
                 raise ClusterFileError(f"cluster: {error}") from None
             # Go writes an empty list as null.
             if part.get("items", ()) in (None, []):
-                listed += markers([part["kind"].removesuffix("List")])
+                listed += markers_of_empty_list(part["kind"])
                 continue
             if not isinstance(part.get("items"), list):
                 raise ClusterFileError(f"cluster: {path}: {part['kind']} has no list of items")

@@ -14,6 +14,7 @@ from typing import Any
 
 from ..netfilter.errors import NetfilterError
 from .kept_fields import MARKER_KIND
+from .lenient import mappings_among
 from .reduce import has_calico
 
 #: The kinds that kube-proxy reads. Every cluster has objects of all of them.
@@ -22,7 +23,11 @@ PROXY_KINDS = ("Node", "Service", "EndpointSlice")
 CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")
 #: Each of these kinds is enough to tell the floating IPs.
 WORKLOAD_KINDS = ("Pod", "WorkloadEndpoint")
-_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer")
+#: The follower's name for all Pods of its node. Of the kind Pod, it keeps only those with Calico's annotation.
+LOCAL_POD = "LocalPod"
+#: The key of a marker that stands for an empty list of Pods in an export. A snapshot does not keep it.
+FROM_EMPTY_LIST = "fromEmptyList"
+_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer", LOCAL_POD)
 ALLOW_EMPTY = "Set allow_empty: true if you want that"
 
 
@@ -59,6 +64,12 @@ def markers(kinds: Iterable[str]) -> list[dict[str, Any]]:
     return [{"kind": MARKER_KIND, "metadata": {"name": kind}} for kind in sorted(kinds) if kind in _MARKED_KINDS]
 
 
+def markers_of_empty_list(kind: str) -> list[dict[str, Any]]:
+    """Return the items that stand for an empty list of a kind such as PodList."""
+    kept = markers([kind.removesuffix("List")])
+    return [{**kept[0], FROM_EMPTY_LIST: True}] if kind == "PodList" else kept
+
+
 def with_markers(items: Sequence[Any], read: Iterable[str]) -> list[Any]:
     """Return the objects with a marker for each kind that was read and has no object, and without other markers."""
     objects = without_markers(items)
@@ -81,3 +92,9 @@ def describe_missing(source: str, missing: Sequence[str], items: Iterable[Any] =
         text += (f". If the API is the source, its option kinds must contain {workloads[0]}, and its user needs the "
                  f"verb list for the resource {workloads[0].lower()}s")
     return text
+
+
+def names_of_pods(mappings: object) -> list[str]:
+    """Return the names for which the option ``mappings`` needs Pods. It need not be valid."""
+    return [str(entry["endpoint"]) for entry in mappings_among(mappings)
+            if entry.get("internal") is None and entry.get("endpoint")]

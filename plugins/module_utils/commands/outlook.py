@@ -23,7 +23,7 @@ from ..node_state.state import NodeState
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
 from ..reconcile.run import run_plan
-from ..reconcile.traffic import ALL_DESTINATIONS, with_surroundings
+from ..reconcile.traffic import ALL_DESTINATIONS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange, TrafficEffects, row_key
@@ -112,6 +112,7 @@ def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | No
             "addresses": [route.address for route in node.local_routes()],
             "uplink_addresses": list(_uplink_addresses(node)) if has_new_pool else [],
             "routes": routes, "has_all_routes": has_all_routes,
+            "released": sorted(node.facts.get(RELEASED, ())), "pod_names": {},
             "pods": _places(node, [pod for side in (before, after) for pod in side.get(FLOATING_IPS, {}).values()])}
 
 

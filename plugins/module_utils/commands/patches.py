@@ -47,7 +47,8 @@ class ModuleHistory:
         self.old_objects = last_objects(task, recorded_params(module),
                                         last_configuration(StateDir(task.state_dir), module))
         # No run edits the objects of the follower.
-        is_unedited = edits["is_followed"] or self.old_objects == objects_of(task)
+        has_same_list = (self.old_objects or {}).get("mappings") == self.new_objects.get("mappings")
+        is_unedited = (edits["is_followed"] and has_same_list) or self.old_objects == objects_of(task)
         self.has_edited_objects = self.old_objects is not None and not is_unedited
         if is_unedited:
             self.old_objects = self.new_objects

@@ -35,6 +35,13 @@ def absent_pods(rules: FamilyRules, pods: Ranges) -> Ranges:
     return union(absent)
 
 
+def unseen_pods(rules: FamilyRules, addresses: Ranges) -> Ranges:
+    """Return those addresses for which the node has neither a pod nor a neighbour. It knows more than an export."""
+    around = rules.surroundings
+    unseen = subtract(addresses, union([around.own_pods, around.networks, around.remote, rules.after.local]))
+    return unseen and subtract(unseen, union(_namespaces_in(unseen, rules.family)))
+
+
 def _namespaces_in(network: Ranges, family: str) -> list[Ranges]:
     with suppress(OSError, NetfilterError):
         return in_pods(lambda address: family_of(address) == family and contains(network, address_number(address)),

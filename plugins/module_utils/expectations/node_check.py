@@ -19,6 +19,7 @@ from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
+from ..reconcile.traffic import RELEASED
 from ..reconcile.whole_run import WholeRun
 from ..trace.compare.frontends import has_proxy_rules
 from ..trace.compare.surroundings import Surroundings
@@ -99,7 +100,8 @@ class NodeCheck:
     def paths(self) -> NodePaths:
         """Return the answer for the controller."""
         paths = NodePaths((), self._node, self._view.addresses, node_count=len(self._layout.nodes),
-                          is_first_write=self._is_first_write, is_retired=self._request.is_retired)
+                          is_first_write=self._is_first_write, is_retired=self._request.is_retired,
+                          released=sorted(self._whole.node.facts.get(RELEASED, ())))
         try:
             return self._with_arrivals(paths._replace(entries=self._entries()))
         except NetfilterError as error:
@@ -246,7 +248,8 @@ class NodeCheck:
             pods.update(arriving.difference(self._view.addresses, self._floating_ips))
         rules = FamilyRules(node, (change.before, change.after), self._request.sysctls, of_family(sorted(pods), family),
                             layout.node_addresses(self._node))
-        return FamilyTracer(rules, layout, self._node, node.read(NODE_LISTENERS), self._began)
+        return FamilyTracer(rules, layout, self._node, node.read(NODE_LISTENERS), self._began,
+                            self._request.without_pods)
 
 
 def _resolve(finder: ConnectionFinder, entry: RequestedEntry) -> _Resolved:

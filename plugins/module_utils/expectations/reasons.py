@@ -17,7 +17,7 @@ from ..trace.model.ranges import Ranges, intersect
 from ..trace.model.rules import DNAT, REJECT, SNAT, UNKNOWN
 from ..trace.model.values import network_ranges
 
-BY_SERVICE = "the Service"
+BY_SERVICE, BY_FLOATING_IP = "the Service", "the floating IP"
 NO_ENDPOINTS = "the Service has no ready endpoints"
 NO_LOCAL_ENDPOINTS = "the traffic policy is Local, and the node has no ready endpoint"
 _SOURCE_RANGES = "the client is not in loadBalancerSourceRanges"
@@ -92,7 +92,7 @@ def translator(exchange: Exchange) -> str:
 
 def _owner(step: Step) -> str:
     if step.chain.endswith((felix.FIP_DNAT, felix.FIP_SNAT)):
-        return "the floating IP"
+        return BY_FLOATING_IP
     return BY_SERVICE if _is_of_proxy(step) else place_of(step)
 
 

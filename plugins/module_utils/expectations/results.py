@@ -51,6 +51,8 @@ class ExpectationRequest(NamedTuple):
     is_retired: bool = False
     #: The entries that only other hosts have. Their connections can end on this one.
     of_other_hosts: Sequence[Expectation] = ()
+    #: The addresses in mappings and entries of which the objects show that no pod has them.
+    without_pods: Sequence[str] = ()
 
     @property
     def all_entries(self) -> list[RequestedEntry]:
@@ -236,6 +238,8 @@ class NodePaths(NamedTuple):
     #: The number of Nodes in the cluster; 0 if the objects have none.
     node_count: int = 0
     is_first_write: bool = False
+    #: The floating IPs that lose their rule because their pod has left the node.
+    released: Sequence[str] = ()
     is_retired: bool = False
 
 

@@ -33,12 +33,12 @@ from ..trace.model.routing import NO_ROUTE
 from ..trace.model.rules import ACCEPT, UNKNOWN
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
 from .address_sets import SetConnector, divided
-from .bridges import absent_pods, hairpin_stop
+from .bridges import absent_pods, hairpin_stop, unseen_pods
 from .connections import ExpectedConnection
 from .expectation import NODES, PODS, as_address
 from .layout import ClusterLayout, of_family
 from .node_rules import ASSUMED_LINK, FamilyRules
-from .reasons import BY_SERVICE, Reasons, translator
+from .reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
 from .results import Arrival, BothSides, Fate, Handover, Target, Way
 
 #: No further trace begins after so many seconds.
@@ -55,7 +55,7 @@ class FamilyTracer:
     """The traces of one family."""
 
     def __init__(self, rules: FamilyRules, layout: ClusterLayout, node: str, listeners: Sequence[Listener],
-                 began: float) -> None:
+                 began: float, without_pods: Sequence[str] = ()) -> None:
         """``layout``: has the old and the new pods. ``began``: when the time limit has begun."""
         self.rules, self._layout, self._listeners = rules, layout, listeners
         self._end = began + TIME_LIMIT
@@ -68,6 +68,7 @@ class FamilyTracer:
         absent = (intersect(self._own_pods, surroundings.without_pods) if surroundings.own_pods
                   else absent_pods(rules, union(map(network_ranges, filter(as_address, pods)))))
         self._gone_pods = subtract(absent, union([rules.after.local, rules.behind.get(ASSUMED_LINK, ())]))
+        self._unused = unseen_pods(rules, union(map(network_ranges, of_family(without_pods, rules.family))))
 
     def start(self, connection: ExpectedConnection, addresses: Sequence[str], must_fail: bool) -> BothSides:
         """Return the ways of a connection that begins here, or enters the cluster here, to each of some addresses."""
@@ -164,7 +165,16 @@ class FamilyTracer:
             if receivers == gone:
                 way = way._replace(fate=Fate.BLOCKED if way.fate == Fate.BLOCKED else Fate.ASTRAY, handover=None,
                                    reason=f"the node has no pod at {side.address_text(gone[0])}", lacks_pod=True)
+            elif way.fate == Fate.PASSES and self._is_unused(receivers, way.translated_by):
+                way = way._replace(fate=Fate.ASTRAY, handover=None,
+                                   reason=f"no pod has the address {side.address_text(receivers[0])}")
             yield way
+
+    def _is_unused(self, receivers: Ranges, translated_by: str) -> bool:
+        """Return whether a mapping or an entry names addresses without a pod. Unlike an endpoint, they do not move."""
+        if translated_by == BY_FLOATING_IP and absent_pods(self.rules, subtract(receivers, self.rules.after.local)):
+            return True
+        return translated_by != BY_SERVICE and not subtract(receivers, self._unused)
 
     def _way(self, side: RuleSet, exchange: Exchange) -> Way:
         branch = exchange.request.branch

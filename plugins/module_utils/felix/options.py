@@ -227,8 +227,9 @@ class FloatingIPOptions(NatOptions):
     LIMITS = ("enabled",)
 
     mappings: Sequence[object] | None = option("list", elements="dict", options={
-        "external": {"type": "str", "required": True}, "internal": {"type": "str", "required": True},
-        "endpoint": {"type": "str"}})
+        "external": {"type": "str", "required": True}, "internal": {"type": "str"}, "endpoint": {"type": "str"}})
+    #: What the controller has looked up; see ``floating_ips/pod_directory.py``.
+    named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
     objects: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     allow_empty: bool = option("bool", False)
     #: False leaves only the floating IPs of OpenStack.

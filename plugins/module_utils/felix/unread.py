@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from ..cluster.kinds import ALLOW_EMPTY, MissingKindError, describe_missing, kinds_read
@@ -21,18 +21,22 @@ from .parameter import Sign
 
 def has_rule(options: CalicoOptions, context: RunContext, sign: Sign) -> bool:
     """Return whether the node has such a rule, in a family and a dataplane that the run manages."""
+    return any(rules_in(options, context, sign))
+
+
+def rules_in(options: CalicoOptions, context: RunContext, sign: Sign) -> Iterator[str]:
+    """Yield all these rules."""
     is_both = replaces_other_dataplane(options, context.node)
     [table] = context.tables
     if options.nftables or is_both:
         chain = names.nft_chain(table, sign.chain)
-        if any(sign.nftables in rule for content in nftables_tables(context.node, context.families())
-               for rule in content.chains.get(chain, NftChain()).rules):
-            return True
+        yield from (rule for content in nftables_tables(context.node, context.families())
+                    for rule in content.chains.get(chain, NftChain()).rules if sign.nftables in rule)
     if options.nftables:
         tables = iptables_chains(context, table) if is_both else []
     else:
         tables = [rules.dump.tables[table].chains for rules in context.rules() if table in rules.dump.tables]
-    return any(sign.iptables in rule for chains in tables for rule in chains.get(sign.chain, ()))
+    yield from (rule for chains in tables for rule in chains.get(sign.chain, ()) if sign.iptables in rule)
 
 
 def set_members(options: CalicoOptions, context: RunContext, set_id: str) -> set[str]:

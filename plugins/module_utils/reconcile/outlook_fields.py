@@ -109,3 +109,5 @@ class OutlookFields(_WithCauses):
     routes: Sequence[tuple[str, str]]
     has_all_routes: bool
     pods: Mapping[str, str]
+    released: Sequence[str]
+    pod_names: Mapping[str, str]

@@ -103,8 +103,8 @@ class ModuleOptions(RunOptions):
 
     @classmethod
     def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
-        """Convert validated parameters. Those of audits and previews have no stamp."""
-        return super().from_params({"cluster_versions": None, **params}, check_mode)
+        """Convert validated parameters. Those of audits, previews and stored files lack some of the controller."""
+        return super().from_params({"cluster_versions": None, "named_pods": None, **params}, check_mode)
 
     @classmethod
     def inline_inputs(cls) -> list[str]:

@@ -31,6 +31,8 @@ EMPTY_POOLS = "empty pools"
 HAS_PROPOSED_PODS = "has proposed pods"
 #: The fact of a node state that has ``RulesChange.last_rules`` by module.
 LAST_RULES = "last rules"
+#: The fact of a node state that has the addresses of ``Surroundings.released``.
+RELEASED = "released floating IPs"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 
@@ -55,7 +57,8 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     family = change.before.family
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(
-        empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS)))
+        empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS),
+        released=known_pods(family, node.facts.get(RELEASED, ())).pods))
     change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
                              other_tables=partial(other_tables, node, change.after))
     if node.facts.get(HAS_PROPOSED_PODS):

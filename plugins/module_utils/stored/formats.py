@@ -49,9 +49,10 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 6 adds ``kept.origins`` of ``kube_nat_chains``, and ``kept.ipv6_off`` of the Calico modules.
 #: Version 7 adds ``generation``.
 #: Version 8 can have inline data beside a cluster file. An older agent would restore the entries of that file.
+#: Version 9 can have mappings without ``internal``, with ``named_pods``, and mappings with ``is_named``.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
-    lambda old: {**old, "generation": 0}, dict])
+    lambda old: {**old, "generation": 0}, dict, dict])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
@@ -104,6 +105,7 @@ FAILED_ATTEMPTS = Format("failed attempts")
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
 POD_NAMES = Format("pod names")
+POD_DIRECTORY = Format("pods of a snapshot")
 SNAPSHOT_VERSIONS = Format("versions of a snapshot")
 
 #: The version of each format that the node agent reads.

@@ -86,6 +86,14 @@ class CalicoChecks:
             for mapping in node.variables.get("calico_nat_floating_ip_mappings", ()):
                 for text in pods.on_other_nodes(node.name, [mapping]):
                     checks.fail(node, "floating IP", plain(mapping["external"]), text)
+                if not (mapping.get("internal") or self._named_address(mapping)):
+                    checks.fail(node, "floating IP", plain(mapping["external"]),
+                                f"the export has no running pod {mapping.get('endpoint')} with such an address")
+
+    def _named_address(self, mapping: Item) -> str:
+        addresses = self._export.placed_pods.by_name.get(mapping.get("endpoint") or "", ())
+        return next((address for address in addresses if family(address) == family(mapping["external"])
+                     and address in self._export.layout.node_by_pod), "")
 
     def _option(self, variable: str, felix_field: str) -> Any:
         return self._node.variables.get(variable, self._felix.get(felix_field))
@@ -126,8 +134,11 @@ class CalicoChecks:
     def floating_ips(self) -> dict[str, str]:
         """Return the address of the pod for each floating IP on this node."""
         variables = self._node.variables
-        pairs = [(entry["external"], entry["internal"])
-                 for entry in variables.get("calico_nat_floating_ip_mappings", ())]
+        pairs = []
+        for entry in variables.get("calico_nat_floating_ip_mappings", ()):
+            internal = entry.get("internal") or self._named_address(entry)
+            if entry.get("internal") or self._export.layout.node_by_pod.get(internal) == self._node.name:
+                pairs.append((entry["external"], internal))
         for item in [*_objects(variables.get("calico_nat_floating_ip_objects")), *self._export.kinds["Pod"],
                      *self._export.kinds["WorkloadEndpoint"]]:
             if (value(item, "spec", "nodeName") or value(item, "spec", "node")) in (self._node.name, None):

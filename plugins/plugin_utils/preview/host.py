@@ -30,6 +30,7 @@ from ..common.bundles.states import saved_state
 from ..common.cluster.file import load_items, no_garbage_collection
 from ..common.cluster.host_nodes import node_candidates
 from ..common.cluster.pod_names import name_endpoints
+from ..common.node.mapped_pods import MappedPods
 from ..common.report.pending import FINISHED
 from ..common.report.results import OUTLOOK, Recorder
 from ..common.runtime.private_names import loader_of
@@ -123,6 +124,7 @@ class _PreviewHost:
             raise ValueError(options.name_variables(f"{module}: {'; '.join(checked.error_messages)}"))
         params: dict[str, Any] = json.loads(json.dumps(checked.validated_parameters, default=str))
         return {**params, "cluster": "the cluster" if params["cluster"] else None,
+                **MappedPods(params, self._nodes).arguments(),
                 "node_candidates": node_candidates(self._nodes, params["node_name"], self._variables)}
 
     def _state(self, modules: Mapping[str, dict[str, Any]]) -> tuple[NodeState | None, list[str]]:

@@ -15,6 +15,7 @@ import ansible.constants as C
 
 from ...module_utils.cluster.kinds import kinds_read, markers, with_markers, without_markers
 from ...module_utils.cluster.reduce import has_calico
+from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ..common.cluster.api import ListExtras
 from ..common.cluster.api_options import ApiOptions
 from ..common.cluster.node_cluster import warn_if_replaced
@@ -22,6 +23,7 @@ from ..common.cluster.overlaps import find_overlaps, read_ranges
 from ..common.cluster.pod_names import pod_names
 from ..common.cluster.reading import save_node_cluster, save_snapshot
 from ..common.cluster.reduce import compress, reduce_objects
+from ..common.cluster.saved_pods import save_pod_directory
 from ..common.cluster.selection import select
 from ..common.files import file_errors, write_private
 from ..common.runtime.private_names import loader_of
@@ -79,16 +81,17 @@ class PreviewInput:
         """Whether the Pods must be read. A FelixConfiguration can enable their floating IPs."""
         return self._manifests.needs_pods or "FelixConfiguration" in self._manifests.kinds
 
-    def api_arguments(self) -> dict[str, Any]:
+    def api_arguments(self, needs_all_pods: bool) -> dict[str, Any]:
         """Return more arguments of ``read_api``. The Services of one namespace need only the Pods there."""
         namespaces = {manifest.key.namespace for manifest in (*self._manifests.applied, *self._manifests.deleted)}
         namespaces |= self._manifests.workload_namespaces
-        is_narrow = len(namespaces) == 1 and self._manifests.kinds <= SERVICE_KINDS
+        is_narrow = len(namespaces) == 1 and self._manifests.kinds <= SERVICE_KINDS and not needs_all_pods
         # For Helm and server-side apply, only managedFields tells which fields the last manifest had.
         return {"extras": ListExtras("The endpoints and floating IPs of the manifests are",
                                      namespaces.pop() if is_narrow else "", self._manifests.kinds)}
 
-    def store(self, items: list[Any], read: Collection[str], options: Mapping[str, Any]) -> dict[str, str]:
+    def store(self, items: list[Any], read: Collection[str], options: Mapping[str, Any],
+              pods: PodDirectory) -> dict[str, str]:
         """Write the input of the nodes and of the report. ``read``: the kinds that were read, also the empty ones."""
         proposal = propose(with_markers(items, read), self._manifests, is_current=self._is_current)
         before, after = (select(without_markers(side), options["select"]) for side in (proposal.before, proposal.after))
@@ -107,6 +110,7 @@ class PreviewInput:
             for name, content in files.items():
                 write_private(os.path.join(self.folder, name), compress("the cluster or a manifest", content))
             write_private(os.path.join(self.folder, FACTS_FILE), json.dumps(facts).encode())
+            save_pod_directory(os.path.join(self.folder, NODES_FILE), pods)
         return {"preview": self.folder}
 
 

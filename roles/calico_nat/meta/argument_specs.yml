@@ -119,14 +119,18 @@ argument_specs:
         type: bool
       calico_nat_floating_ip_mappings:
         description:
-          - The floating IPs of the pods on this node. Either O(calico_nat_floating_ip_mappings)
+          - Floating IPs, each with the name or the address of its pod. Either O(calico_nat_floating_ip_mappings)
             or O(calico_nat_floating_ip_objects) replaces those in O(calico_nat_cluster).
         type: list
         elements: dict
         options:
           endpoint:
             description:
-              - Name of the pod for messages.
+              - The pod as C(NAMESPACE/NAME). Its address and node come from the
+                Pods in O(calico_nat_cluster), or else from an endpoint. Only that
+                node gets the rule, and none does if the pod is gone.
+              - Beside O(calico_nat_floating_ip_mappings[].internal), this can be
+                any text.
             type: str
           external:
             description:
@@ -135,9 +139,9 @@ argument_specs:
             required: true
           internal:
             description:
-              - The address of the pod, of the same family.
+              - A fixed address of the pod, of the same family. The module warns
+                if O(calico_nat_cluster) contradicts it.
             type: str
-            required: true
       calico_nat_floating_ip_metadata_address:
         description:
           - Address of the OpenStack metadata server, as C(ADDRESS) or C(ADDRESS:PORT).

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_export import HostExport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
@@ -35,6 +36,7 @@ class ForkedModules(NodeModules):
     def __init__(self, node, options, expect=()):
         self._node, self.host, self.sent, self.commands = node, node.name, options, []
         self.expectations, self.record = [read_expectation("entry", entry) for entry in expect], HostRecord(node.name)
+        self._export = HostExport(None, None, iter(()))
 
     def expectation_request(self, sent):
         module, options = next(iter(sent.items()))

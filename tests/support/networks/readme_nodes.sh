@@ -47,6 +47,12 @@ add_service() {
  "ports": [{"name": "http", "port": 8080}], "endpoints": [{"addresses": ["10.244.1.$3"]}]}
 END
 }
+add_pod() {
+  cat >~/cluster/"$2" <<END
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "$1", "name": "$2"}, "spec": {"nodeName": "node$3"},
+ "status": {"phase": "Running", "podIP": "10.244.$3.$4"}}
+END
+}
 add_node 1
 add_node 2
 add_service kube-system kube-dns 53

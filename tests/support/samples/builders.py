@@ -140,3 +140,11 @@ def port_chain(kind: str, port_name: str = "default/web:http", protocol: str = "
 def sep_chain(endpoint_text: str, port_name: str = "default/web:http", protocol: str = "tcp") -> str:
     """Return the name of an endpoint's chain. ``endpoint_text``: such as ``10.0.1.1:8080``."""
     return endpoint_chain(port_name, protocol, endpoint_text)
+
+
+def running_pod(name: str, node: str, *addresses: str) -> Object:
+    """Return a Pod. ``name`` is NAMESPACE/NAME."""
+    namespace, _slash, name = name.partition("/")
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": namespace, "name": name},
+            "spec": {"nodeName": node, "containers": [{"name": "main", "image": "main"}]},
+            "status": {"phase": "Running", "podIPs": [{"ip": address} for address in addresses]}}

@@ -10,6 +10,7 @@ from functools import lru_cache
 from typing import Any
 
 from ...cluster.input import ClusterFile, node_name_of, read_input
+from ...cluster.kinds import LOCAL_POD, names_of_pods
 from ...cluster.listing import RESOURCES, Resource
 from ..last_applied import Configuration, Params
 
@@ -20,7 +21,7 @@ Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]
 KINDS = {
     "kube_nat_chains": ("Service", "EndpointSlice", "Node", "ServiceCIDR"),
     "calico_masq": ("IPPool", "Node"),
-    "floating_ip": ("WorkloadEndpoint", "Pod"),
+    "floating_ip": ("WorkloadEndpoint", "Pod", LOCAL_POD),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
 }
 #: ``inline_inputs`` of their options. Importing those would make each module load the code of all others.
@@ -41,7 +42,13 @@ SERVICE_RESOURCES = (
 def follows_cluster(configuration: Configuration) -> bool:
     """Return whether a module takes its entries from a cluster file, which live objects can replace."""
     has_cluster = bool(configuration.params and configuration.params.get("cluster"))
-    return configuration.module in KINDS and has_cluster and not has_inline_data(configuration)
+    needs_objects = not has_inline_data(configuration) or names_pods(configuration)
+    return configuration.module in KINDS and has_cluster and needs_objects
+
+
+def names_pods(configuration: Configuration) -> bool:
+    """Return whether a module has mappings that follow their pods."""
+    return bool(names_of_pods((configuration.params or {}).get("mappings")))
 
 
 def has_inline_data(configuration: Configuration) -> bool:
@@ -63,16 +70,22 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
             if one.params.get("mode") == "nftables":
                 resources["ServiceCIDR"] = RESOURCES["ServiceCIDR"]
         elif one.module == "floating_ip":
-            kind = "WorkloadEndpoint" if _has_workload_endpoints(one.params) else "Pod"
-            if kind == "Pod" and one.params.get("enabled") is False:
-                # The module ignores them, so the node needs no right to read them.
-                continue
-            resources[kind] = RESOURCES[kind]._replace(field_selector=f"spec.nodeName={name}" if kind == "Pod" else "")
+            resources.update((resource.kind, resource) for resource in _for_floating_ips(one.params, name))
         else:
             resources.update((kind, RESOURCES[kind]) for kind in KINDS[one.module] if kind != "Node")
             if one.params.get("exclusions") == "pools_and_hosts":
                 resources["Node"] = RESOURCES["Node"]
     return list(resources.values())
+
+
+def _for_floating_ips(params: Params, node: str) -> list[Resource]:
+    has_names = bool(names_of_pods(params.get("mappings")))
+    if not has_names and _has_workload_endpoints(params):
+        return [RESOURCES["WorkloadEndpoint"]]
+    if params.get("enabled") is False:
+        # The module ignores Pods, so the node needs no right to read them.
+        return []
+    return [RESOURCES["Pod"]._replace(kind=LOCAL_POD if has_names else "Pod", field_selector=f"spec.nodeName={node}")]
 
 
 def own_node_name(configurations: Iterable[Configuration]) -> str:

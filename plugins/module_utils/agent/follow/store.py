@@ -12,7 +12,9 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from ...cluster.reduce import reduce_item
+from ...cluster.kept_fields import KEPT_FIELDS
+from ...cluster.kinds import LOCAL_POD
+from ...cluster.reduce import keep_fields, reduce_item
 from ...cluster.watch import ListRefused
 from ...messages import short_repr
 from .resources import ESSENTIAL_KINDS, OPTIONAL_KINDS, Objects
@@ -152,6 +154,8 @@ class Collection:
 
     def reduce(self, item: dict[str, Any]) -> dict[str, Any]:
         """Return the fields of an object that modules read, and the time of its change."""
+        if self._kind == LOCAL_POD:
+            return {**keep_fields(item, KEPT_FIELDS["Pod"]), "kind": LOCAL_POD}
         reduced = reduce_item(item)
         metadata = item.get("metadata") or {}
         trigger = (metadata.get("annotations") or {}).get(_TRIGGER_TIME)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ...cluster.api_client import ApiAccess, ApiClient
+from ...cluster.kinds import LOCAL_POD
 from ...cluster.listing import Resource
 from ...cluster.watch import Watcher, WatchOptions
 from ..last_applied import Configuration
@@ -71,6 +72,7 @@ class Watches:
         if (not resource.has_calico_groups or resource.kind in self.resumed
                 or is_applied_kind(resource.kind, configurations)):
             collection.require()
-        watcher = Watcher(ApiClient(self._access), resource, collection,
+        served = resource._replace(kind="Pod") if resource.kind == LOCAL_POD else resource
+        watcher = Watcher(ApiClient(self._access), served, collection,
                           WatchOptions(checks_version=True, warn=self._log, accept_unserved=collection.accept_unserved))
         threading.Thread(target=watcher.run, args=(ended.wait,), daemon=True, name=resource.kind).start()

@@ -114,7 +114,7 @@ class TargetFinder:
         if any(text == expectation.text and label in ("", new.label) for text, label in self._order.accepted):
             return "its break is accepted"
         if new.address in self._order.moving:
-            return f"the floating IP {new.address} moves, and may wait for its route"
+            return f"the floating IP {new.address} moves, and may wait for its route or its pod"
         return ""
 
     def _target(self, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:

@@ -68,7 +68,7 @@ def _hidden_values(recorded: Contents, before: Contents, current: Contents) -> l
     ``before``: what the rules have shown after the recorded run. ``current``: what they show now.
     """
     entries = [Contents({key: items}) for key, items in recorded.entries.items()
-               if before.entries.get(key) == current.entries.get(key) != items]
+               if items and before.entries.get(key) == current.entries.get(key) != items]
     # An empty chain of the eBPF dataplane looks like one of iptables.
     settings = [Contents({}, {name: value}) for name, value in recorded.settings.items()
                 if before.settings.get(name) == current.settings.get(name) or name == "dataplane"]

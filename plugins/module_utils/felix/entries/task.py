@@ -78,7 +78,7 @@ class _EntryDetector(Generic[Options]):
         if task.removes_entries:
             entries = self._without(existing.entries, named, warnings)
         else:
-            entries = {**existing.entries, **named}
+            entries = {key: items for key, items in {**existing.entries, **named}.items() if items}
         options = options.with_detected(own_settings)
         detected = detection.detected or {}
         settings = _inherited(existing.settings, options, detected)
@@ -185,7 +185,7 @@ def _with_kept(detected: Mapping[str, Mapping[str, Any]], settings: Mapping[str,
 
 def _outdated_entries(recorded: Entries, existing: Entries, named: Entries) -> list[str]:
     """Return a warning if the node has lost or changed entries of the last run that the task does not name."""
-    keys = sorted(key for key, items in recorded.items() if existing.get(key) != items and key not in named)
+    keys = sorted(key for key, items in recorded.items() if existing.get(key, []) != items and key not in named)
     if not keys:
         return []
     return [f"exclusive: another program has removed or changed {first_names(keys)} since the last run of this module. "

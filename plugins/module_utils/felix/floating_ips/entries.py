@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
 
@@ -18,7 +18,8 @@ from ..entries.kind import Contents, Entries, EntryKind
 from ..entries.listing import Listing
 from ..options import BPF, FloatingIPOptions
 from .chains import absent_rules, desired_rules, mappings_in
-from .objects import read_endpoints, read_mappings
+from .named_pods import inline_floating_ips
+from .objects import FloatingIP, named_mappings, read_endpoints, read_mappings
 
 # These read the rules of both dataplanes.
 _hairpin = re.compile(r"(?:-s|saddr) ([0-9a-f.:]+)[/ ].* (?:--to-source|snat to) ([0-9a-f.:]+)(?: |$)").search
@@ -32,22 +33,39 @@ def _read(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str
         endpoints = exported if options.objects is None else options.objects
         floating_ips, input_warnings = read_endpoints(endpoints, node_name_of(options.node_name))
     else:
-        floating_ips, input_warnings = read_mappings(options.mappings)
+        floating_ips, input_warnings = inline_floating_ips(options, objects)
     warnings += [*inline_mistakes("objects", options.objects or ()), *input_warnings]
-    entries: Entries = {}
+    entries = _without_local_pod(options)
     ignored = []
     for floating in floating_ips:
         if not (options.enabled or floating.openstack or options.removes_entries):
             ignored.append(floating.external.text)
             continue
-        # The place in one task's list is no name in the list of all entries.
-        endpoint = None if floating.endpoint.startswith("mappings[") else floating.endpoint
-        entries.setdefault(floating.external.text, []).append(
-            {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint})
+        entries.setdefault(floating.external.text, []).append(_entry_of(floating))
     if ignored:
         warnings.append(f"enabled: False ignores the floating IPs {first_names(ignored)}. To use them, set "
                         "floatingIPs: Enabled in the FelixConfiguration, or set enabled: true")
     return Contents(entries)
+
+
+def _without_local_pod(options: FloatingIPOptions) -> Entries:
+    """Return what a name does wherever its pod is: it replaces the node's entry, or selects one to remove."""
+    mappings = list(named_mappings(options.mappings or (), []))
+    if options.removes_entries:
+        return {mapping.external.text: [{"internal": None, "endpoint": mapping.pod}] for mapping in mappings}
+    return {mapping.external.text: [] for mapping in mappings if options.enabled}
+
+
+def _entry_of(floating: FloatingIP) -> dict[str, Any]:
+    # The place in one task's list is no name in the list of all entries.
+    endpoint = None if floating.endpoint.startswith("mappings[") else floating.endpoint
+    entry = {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint}
+    return {**entry, "is_named": True} if floating.is_named else entry
+
+
+def _is_same(mapping: Mapping[str, Any], removed: Mapping[str, Any]) -> bool:
+    key = "internal" if removed["internal"] else "endpoint"
+    return bool(mapping[key] == removed[key])
 
 
 def _parse(listing: Listing) -> Contents:
@@ -73,5 +91,5 @@ FLOATING_IP_ENTRIES: EntryKind[FloatingIPOptions] = EntryKind(
     _read, _parse, lambda options, family: desired_rules(read_mappings(options.mappings or ())[0], options, family)[0],
     absent_rules,
     # ``enabled`` has selected the entries of the task. It must not disable those of others.
-    beside=lambda _options, _objects, _entries: {"enabled": True},
-    is_same=lambda mapping, named: mapping["internal"] == named["internal"])
+    beside=lambda _options, _objects, _entries: {"enabled": True, "named_pods": None},
+    is_same=_is_same)

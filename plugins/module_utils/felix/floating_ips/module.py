@@ -10,12 +10,13 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any
 
-from ...cluster.input import ClusterFile, inline_mistakes, node_name_of, objects_by_kind, read_input
-from ...cluster.kinds import WORKLOAD_KINDS
+from ...cluster.input import ClusterFile, cluster_objects, inline_mistakes, node_name_of, objects_by_kind, read_input
+from ...cluster.kinds import WORKLOAD_KINDS, names_of_pods
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
 from ...reconcile.origin import Origin
+from ...reconcile.traffic import RELEASED
 from ..definition import calico_module
 from ..desired import ManagerRules
 from ..detect.detect import Adjustment
@@ -26,7 +27,9 @@ from ..options import FloatingIPOptions
 from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
-from .objects import node_address_warnings, read_endpoints, read_mappings
+from .named_pods import inline_floating_ips, released_addresses, stale_warnings
+from .objects import FloatingIP, node_address_warnings, read_endpoints, read_mappings
+from .pod_directory import PodDirectory
 
 
 def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
@@ -44,7 +47,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
         node_name = node_name_of(options.node_name)
         floating_ips, object_warnings = read_endpoints(endpoints, node_name)
     else:
-        floating_ips, object_warnings = read_mappings(options.mappings or ())
+        floating_ips, object_warnings = _of_mappings(options, objects, warnings)
     if cluster or endpoints:
         _refuse_loss(options, (objects or ()) if cluster else endpoints or (), context)
     warnings += [*inline_mistakes("objects", options.objects or ()),
@@ -55,6 +58,16 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
 
     manager = Manager(desired, absent_rules, [*warnings, *object_warnings])
     return manager._replace(stale_flows=(stale_flows, stale_table_flows)) if options.conntrack_cleanup else manager
+
+
+def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
+                 warnings: list[str]) -> tuple[list[FloatingIP], list[str]]:
+    if names_of_pods(options.mappings) and options.named_pods is None:
+        objects = cluster_objects(options, objects, warnings)
+    # The controller compares the mappings with a file that it has sent.
+    if objects and options.mappings and not options.cluster_sha256:
+        warnings += stale_warnings(read_mappings(options.mappings)[0], PodDirectory.of(objects))
+    return inline_floating_ips(options, objects or ())
 
 
 def _refuse_loss(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext) -> None:
@@ -92,5 +105,16 @@ def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: 
         yield "Pod"
 
 
-FLOATING_IP = calico_module(
+def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
+            objects: Sequence[Any] | None = None) -> Detection[FloatingIPOptions]:
+    """Detect the options, and tell the comparisons of this run which floating IPs have lost their pods."""
+    found = _AS_FELIX.detect(task, context, earlier, objects)
+    if task.state == "present" and names_of_pods(task.mappings) and not found.not_compared:
+        released = released_addresses(found.params, found.objects or (), context, earlier)
+        context.node.facts.setdefault(RELEASED, set()).update(released)
+    return found
+
+
+_AS_FELIX = calico_module(
     "floating_ip", FloatingIPOptions, read_manager, absent_rules, _keep_floating_ips, needed_kinds=needed_kinds)
+FLOATING_IP = replace(_AS_FELIX, detect=_detect)

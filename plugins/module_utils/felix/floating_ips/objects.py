@@ -9,7 +9,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from ...cluster.fields import FieldReader, KubernetesObject, ObjectError, flatten_lists
+from ...cluster.fields import FieldReader, KubernetesObject, ObjectError, flatten_lists, is_name
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ...messages import one_line
 from ...netfilter.rules.addresses import Address, parse_address, parse_network
@@ -34,28 +34,57 @@ class FloatingIP(NamedTuple):
     endpoint: str
     #: Floating IPs of OpenStack work even if the option ``enabled`` is false.
     openstack: bool = False
+    #: Whether the internal address was looked up by the name in ``endpoint``.
+    is_named: bool = False
+
+
+class NamedMapping(NamedTuple):
+    """A mapping without ``internal``."""
+
+    external: Address
+    #: NAMESPACE/NAME.
+    pod: str
+    #: For messages, such as ``mappings[2]``.
+    place: str
 
 
 def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
     """Return the floating IPs in a list of ``{external: ADDRESS, internal: ADDRESS, endpoint: NAME}``, and warnings.
 
-    ``endpoint`` is optional. Raises :class:`ObjectError`.
+    Those without ``internal`` are left to :func:`named_mappings`. Raises :class:`ObjectError`.
     """
     warnings: list[str] = []
     found = []
     for place, raw in flatten_lists("mappings", raws):
         item = FieldReader(place, raw, warnings)
-        item.reject_unknown_keys(("external", "internal", "endpoint"))
+        # Only the entries that a node records have the last key.
+        item.reject_unknown_keys(("external", "internal", "endpoint", "is_named"))
+        if raw.get("internal") is None and raw.get("endpoint"):
+            continue
         external = read_address(item, "external", raw.get("external"))
-        internal = read_address(item, "internal", raw.get("internal"))
+        if raw.get("internal") is None:
+            raise item.error("internal", None, "is not an IP address. Give one, or name the pod in endpoint")
+        internal = read_address(item, "internal", raw["internal"])
         _check_family(item, "external", external, internal)
         if external == internal:
             item.warn("external", external.text, "is the same as internal. It must be the address that clients use")
         elif _is_private(external) and not _is_private(internal):
             item.warn("external", external.text, f"is a private address, and internal ({internal.text}) is not. Are "
                       "they swapped? internal is the address of the pod")
-        found.append(FloatingIP(external, internal, item.text(raw, "endpoint", "endpoint") or place))
+        found.append(FloatingIP(external, internal, item.text(raw, "endpoint", "endpoint") or place,
+                                is_named=bool(raw.get("is_named"))))
     return found, warnings
+
+
+def named_mappings(raws: Iterable[object], warnings: list[str]) -> Iterator[NamedMapping]:
+    """Yield the mappings that only name their pod. Raises :class:`ObjectError`."""
+    for place, raw in flatten_lists("mappings", raws):
+        if raw.get("internal") is None and raw.get("endpoint"):
+            item = FieldReader(place, raw, warnings)
+            namespace, _slash, name = item.text(raw, "endpoint", "endpoint").partition("/")
+            if not (is_name(namespace) and is_name(name)):
+                raise item.error("endpoint", raw["endpoint"], "is not NAMESPACE/NAME of a pod, and internal is missing")
+            yield NamedMapping(read_address(item, "external", raw.get("external")), raw["endpoint"], place)
 
 
 def read_endpoints(raws: Iterable[object], node_name: str) -> tuple[list[FloatingIP], list[str]]:
@@ -125,10 +154,9 @@ def _of_pod(item: KubernetesObject, node_name: str) -> list[FloatingIP]:
     spec = item.mapping(item.raw, "spec", "spec")
     if not text or item.text(spec, "nodeName", "spec.nodeName") != node_name:
         return []
-    if item.flag(spec, "hostNetwork", "spec.hostNetwork", False) or _is_finished(item):
+    internals = internal_addresses(item)
+    if internals is None:
         return []
-    # Calico uses the last address of each family.
-    internals = {address.family: address for address in _pod_addresses(item)}
     found = []
     for index, entry in enumerate(_parse_annotation(item, text)):
         field = f"{_FLOATING_IPS}[{index}]"
@@ -140,6 +168,14 @@ def _of_pod(item: KubernetesObject, node_name: str) -> list[FloatingIP]:
         else:
             item.warn(field, entry, f"is ignored, because the pod has no {external.family} address")
     return found
+
+
+def internal_addresses(pod: KubernetesObject) -> dict[str, Address] | None:
+    """Return where floating IPs lead in each family; None for a Pod that has ended or uses its node's network."""
+    if pod.flag(pod.mapping(pod.raw, "spec", "spec"), "hostNetwork", "spec.hostNetwork", False) or _is_finished(pod):
+        return None
+    # Calico uses the last address of each family.
+    return {address.family: address for address in _pod_addresses(pod)}
 
 
 def _is_finished(item: KubernetesObject) -> bool:

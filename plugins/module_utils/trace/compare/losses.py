@@ -107,7 +107,7 @@ class LossJudge:
     def failing_parts(self, change: TrafficChange, service: str) -> Iterator[Part]:
         """Yield the connections that fail after a change. ``service``: the one that they are about, if any."""
         packets, is_frontend = change.who.packets, bool(service) or is_translated(change)
-        if self._is_to_left_address(change):
+        if self._is_to_left_address(change) or not subtract(packets.destination, self._around.released):
             return
         # Within each of these parts, all clients and all destinations are treated alike.
         clients = _divided(packets.source, self._pod_clients, self._old.masqueraded, self._new.masqueraded,

@@ -54,6 +54,8 @@ class Surroundings(NamedTuple):
     all_routes: Sequence[Route] = ()
     #: The sockets of the node's own processes, in both families.
     listeners: Sequence[Listener] = ()
+    #: The floating IPs whose old rules lead to an address that their pod has left.
+    released: Ranges = ()
 
     @classmethod
     def of(cls, network: Network, family: str) -> Surroundings:

@@ -38,6 +38,10 @@ class Outlook(NamedTuple):
     pods: Mapping[str, str]
     #: Its addresses in networks with other hosts. Only a host that gets a new pool returns them.
     uplink_addresses: Sequence[str]
+    #: The floating IPs that lose their rule because their pod has left the host.
+    released: Sequence[str] = ()
+    #: The pod that each floating IP will lead to, as far as it is known. The controller adds them.
+    pod_names: Mapping[str, str] = {}
 
     def changes(self, kind: str) -> Iterator[tuple[str, str | None, str | None]]:
         """Yield each entry that changes, with its old and new value. None stands for no entry."""

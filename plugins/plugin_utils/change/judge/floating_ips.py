@@ -41,6 +41,8 @@ class FleetFloatingIP:
             {host: pod for host, outlook in self._outlooks.items()
              if (pod := getattr(outlook, side).get(FLOATING_IPS, {}).get(address))} for side in ("before", "after"))
         self.left = [host for host in self.before if host not in self.after]
+        #: Whether its pod has left all these hosts, so that their rules have not served it any more.
+        self.is_released = bool(self.left) and all(address in self._outlooks[host].released for host in self.left)
         self.joined = [host for host in self.after if host not in self.before]
         self.with_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
 
@@ -54,6 +56,17 @@ class FleetFloatingIP:
     def is_taken_over(self) -> bool:
         """Whether it leaves a host, and another one is shown to deliver its connections."""
         return bool(self.left and self.after) and self.obstacle is None and not self.arrives_late
+
+    @property
+    def leaves_running_pod(self) -> bool:
+        """Whether routes contradict the objects: they show a pod at its old address, and none at the new one."""
+        return (any(self._place(host, self.before) == PodPlace.HERE for host in self.left)
+                and all(self._place(host, self.after) == PodPlace.ABSENT for host in self.after))
+
+    def pod_on(self, host: str) -> str:
+        """Return name and address of the pod that it will lead to."""
+        name = self._outlooks[host].pod_names.get(self.address)
+        return f"{name} ({self.after[host]})" if name else self.after[host]
 
     @property
     def arrives_late(self) -> bool:
@@ -105,9 +118,12 @@ class FleetFloatingIP:
 
     def _obstacle_in_rules(self, host: str, changes: Sequence[Change]) -> Obstacle | None:
         is_delivered = any(outcome.endpoint for change in changes for outcome in change.after)
-        if is_delivered and not any(change.is_loss for change in changes):
+        # A process that loses its port is a loss of its own. The connections do reach the pod.
+        others = [change for change in changes if change.failure != Failure.DISPLACED
+                  or not any(outcome.endpoint for outcome in change.after)]
+        if is_delivered and not any(change.is_loss for change in others):
             return None
-        if any(change.failure for change in changes):
+        if any(change.failure for change in others):
             return Obstacle(f"a rule on {host} stops the connections to its pod")
         if changes or self._hosts[host].gaps or host in self.joined:
             return Obstacle(f"nothing shows that {host} delivers the connections to its pod", False)

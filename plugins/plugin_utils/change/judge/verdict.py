@@ -238,7 +238,8 @@ def _of_effect(evidence: HostEvidence, effect: str) -> Iterator[Harm]:
 
 def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
     """Yield what the rules of each host alone need not show."""
-    if floating.left and floating.after and (obstacle := floating.obstacle):
+    could_work = not floating.is_released or floating.leaves_running_pod
+    if floating.left and floating.after and could_work and (obstacle := floating.obstacle):
         yield Harm(Risk.LOSS if obstacle.is_certain else Risk.UNKNOWN, floating.address, reason=obstacle.text,
                    hosts=(*floating.left, *floating.joined, *floating.with_other_pod))
     for host in floating.losing_pod:

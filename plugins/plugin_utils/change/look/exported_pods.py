@@ -31,6 +31,8 @@ class ExportedPods(NamedTuple):
     by_name: Mapping[str, Sequence[str]] = {}
     are_all: bool = False
     pools: Sequence[str] = ()
+    #: The podCIDRs of all Nodes.
+    networks: Sequence[str] = ()
 
     @classmethod
     def of(cls, layout: ClusterLayout, pods: PodAddresses, endpoint_names: Mapping[str, str]) -> ExportedPods:
@@ -41,7 +43,9 @@ class ExportedPods(NamedTuple):
                 by_name[f"{namespace}/{endpoint_names[address]}"].append(address)
         by_name.update({name: list(filter(None, map(as_address, texts))) for name, texts in pods.by_name.items()})
         return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod, dict(by_name),
-                   pods.are_all, layout.pools)
+                   pods.are_all, layout.pools,
+                   [cidr for node in layout.nodes.values()
+                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))])
 
     @classmethod
     def in_file(cls, file: ReducedFile) -> ExportedPods:

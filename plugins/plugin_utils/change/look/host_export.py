@@ -15,7 +15,8 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.cluster.file import ClusterFileError
-from ....module_utils.expectations.expectation import Expectation
+from ....module_utils.expectations.expectation import Expectation, as_address
+from ....module_utils.expectations.layout import is_within
 from ....module_utils.expectations.results import ExpectationRequest
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
@@ -23,6 +24,7 @@ from ....module_utils.reconcile.outlook_fields import FoundUse
 from ...common.cluster.host_nodes import node_candidates
 from ...common.cluster.known_pods import noted_client_names
 from ...common.cluster.reduce import ReducedFile
+from ...common.node.mapped_pods import MappedPods
 from ...common.node.rule_request import reduced_cluster
 from ...common.variables.expect_variables import requested_entry
 from ...common.variables.settings import Variables
@@ -92,8 +94,17 @@ class HostExport:
         request = ExpectationRequest(
             [requested_entry(entry, names, groups) for entry in own], names, pods, named_pods,
             has_all_pods=self._pods.are_all, sysctls=sysctls, has_all_modules=has_all_modules,
-            is_retired=all(options.get("state") == "absent" for options in sent.values()), of_other_hosts=others)
+            is_retired=all(options.get("state") == "absent" for options in sent.values()), of_other_hosts=others,
+            without_pods=self.mapped_pods(sent).without_pods(self._in_pod_networks([*own, *others])))
         return request.as_argument(module, sent[module])
+
+    def mapped_pods(self, sent: Mapping[str, _Options]) -> MappedPods:
+        """Return the host's mappings with the pods of its export."""
+        return MappedPods(sent.get("floating_ip", {}), self._file.path if self._file else "")
+
+    def _in_pod_networks(self, expectations: Iterable[Expectation]) -> list[str]:
+        return [address for entry in expectations if entry.works and (address := as_address(entry.target.address))
+                and is_within(address, self._pods.networks)]
 
     def _needed_pods(self, expectations: Sequence[Expectation],
                      nodes: Sequence[str]) -> tuple[dict[str, str], dict[str, Sequence[str]]]:

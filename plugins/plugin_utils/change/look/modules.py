@@ -16,6 +16,7 @@ from ansible.utils.display import Display
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
+from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.reconcile.result import CAUSES, OBSTACLE, edits_in
 from ...common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ...common.runtime.inner_action import load_action
@@ -238,6 +239,7 @@ class NodeModules:
                 "compares_all": compares_all, "expectations": self.expectation_request(sent)})
         if outlook.get("pods"):
             outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
+            outlook["pod_names"] = self._export.mapped_pods(self.sent).names(outlook["after"][FLOATING_IPS])
         return outlook
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],

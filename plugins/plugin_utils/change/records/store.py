@@ -99,7 +99,8 @@ class ReviewStore:
         for harm in verdict.harms:
             if harm.broken and harm.ruling == Ruling.ACCEPTED and harm.broken.connections not in self.accepted_breaks:
                 self.accepted_breaks.append(harm.broken.connections)
-        moving = {floating.address for floating in verdict.floating_ips if floating.left and floating.after}
+        moving = {floating.address for floating in verdict.floating_ips
+                  if floating.is_released or (floating.left and floating.after)}
         self.moving = sorted(moving.union(self.moving))
 
     def use(self, name: str) -> ReviewedUse | None:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.felix.address_names import FLOATING_IPS, POOLS
@@ -40,7 +41,8 @@ def floating_ip_entry(floating: FleetFloatingIP, verdict: Verdict, rows: Sequenc
     return Entry(EntryKind.FLOATING_IP, f"floating IP {floating.address}", hosts, detail, sign,
                  effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning],
                  [warning] if warning else [], bool(reasons), [floating.address], [floating.address],
-                 shows_hosts=shows_hosts, is_faulty=_cannot_work(floating))
+                 shows_hosts=shows_hosts, is_faulty=_cannot_work(floating),
+                 pods=[] if floating.with_other_pod else list(map(floating.pod_on, floating.joined)))
 
 
 def _cannot_work(floating: FleetFloatingIP) -> bool:
@@ -50,8 +52,7 @@ def _cannot_work(floating: FleetFloatingIP) -> bool:
 def _movement(floating: FleetFloatingIP) -> tuple[str, str, bool]:
     """Return the sign, the old and the new value, and whether the hosts must follow."""
     if floating.with_other_pod:
-        old, new = (first_of(f"{pod} on {host}" for host, pod in side.items())
-                    for side in (floating.before, floating.after))
+        old, new = _by_value(floating.before), _by_value({host: floating.pod_on(host) for host in floating.after})
         return CHANGED, f"pod {old} → {new}", False
     if floating.left and floating.joined:
         return CHANGED, f"{compact_hosts(floating.left)} → {compact_hosts(floating.joined)}", False
@@ -60,7 +61,16 @@ def _movement(floating: FleetFloatingIP) -> tuple[str, str, bool]:
     return CHANGED, "stays as it is", True
 
 
+def _by_value(by_host: Mapping[str, str]) -> str:
+    hosts = defaultdict(list)
+    for host, value in by_host.items():
+        hosts[value].append(host)
+    return first_of(f"{value} on {compact_hosts(its_hosts)}" for value, its_hosts in hosts.items())
+
+
 def _floating_ip_warning(floating: FleetFloatingIP) -> str:
+    if floating.is_released and not floating.after:
+        return "its pod has left, and no node of this plan will have it"
     if not floating.after:
         return "no node of this plan will have it"
     obstacle = floating.obstacle.text if floating.obstacle else _LATE if floating.arrives_late else ""

@@ -100,6 +100,8 @@ class Entry(NamedTuple):
     is_faulty: bool = False
     #: Whether it adds a range for the cluster's own use, in which no other host is expected.
     is_own_range: bool = False
+    #: Where floating IPs lead on their new hosts.
+    pods: Sequence[str] = ()
 
     @property
     def is_in_use(self) -> bool:

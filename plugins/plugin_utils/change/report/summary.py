@@ -217,7 +217,15 @@ def _joined(entries: Iterable[Entry]) -> Iterator[Entry]:
         # Each loss stays visible by its name.
         size = _MAX_JOINED_LOSSES if same[0].is_loss else len(same)
         for start in range(0, len(same), size):
-            yield _as_one(same[start:start + size])
+            part = same[start:start + size]
+            yield _with_pods(_as_one(part), list(dict.fromkeys(pod for entry in part for pod in entry.pods)))
+
+
+def _with_pods(entry: Entry, pods: Sequence[str]) -> Entry:
+    if not pods:
+        return entry
+    text = f"{'pods' if pods[1:] else 'pod'} {first_of(pods)}"
+    return entry._replace(detail=f"{entry.detail}, {text}" if entry.detail else text)
 
 
 def _as_one(entries: Sequence[Entry]) -> Entry:

@@ -17,6 +17,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.pod_names import beside_snapshot, write_pod_names
 from ...common.cluster.reduce import ReducedFile
+from ...common.cluster.saved_pods import saved_pod_directory
 from ...common.cluster.snapshot import SnapshotFolder
 from ...common.node.rule_request import reduced_cluster
 from ...common.report.values import first_of
@@ -105,7 +106,8 @@ def _shared_snapshot(clusters: Collection[str], folder: Path) -> dict[str, Any]:
         return {}
     files, fields = json.loads(next(iter(clusters)))
     reduced = ReducedFile(*fields)
-    snapshot = SnapshotFolder(str(folder / "snapshots")).write(Path(reduced.path).read_bytes())
+    snapshot = SnapshotFolder(str(folder / "snapshots")).write(Path(reduced.path).read_bytes(),
+                                                               saved_pod_directory(reduced.path))
     write_pod_names(beside_snapshot(snapshot.path), reduced.pod_names, snapshot.sha256)
     return {"sha256": snapshot.sha256, "path": snapshot.path,
             "source": files if isinstance(files, str) else ", ".join(map(str, files))}

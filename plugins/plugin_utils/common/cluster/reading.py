@@ -15,11 +15,14 @@ from ansible.utils.display import Display
 from ..runtime.inner_action import load_action
 from ..runtime.templating import as_text
 from ..variables.blank_variables import blanks_in_cluster
+from ..variables.entry_lists import parts_of
+from ..variables.host_variables import variables_by_host
 from ..variables.settings import OF_NODE_CLUSTER, Variables, snapshot_options
 from .node_cluster import shared_files
 
 #: The role ``node`` makes none of these checks. So for its variable, a playbook makes only those that the user sets.
 _AS_THE_ROLE = {"allow_empty": True, "max_service_loss_percent": 100, "overlaps": "warn"}
+_MAPPINGS = "calico_nat_floating_ip_mappings"
 
 
 def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any],
@@ -33,6 +36,9 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     options.variables.update(names or {})
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
     inner.preview, start = preview, time.time()
+    inner.has_mappings = arguments.get("api") is not None and any(
+        of_host.raw.get(name) for _host, of_host in variables_by_host(variables)
+        for name in (_MAPPINGS, *parts_of(_MAPPINGS, of_host.raw)))
     try:
         snapshot = dict(inner.run(task_vars=variables.raw))
     except AnsibleActionFail as error:

@@ -13,11 +13,13 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import one_line
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import LAST_SERVICES
 from ..files import file_errors, sha256_in_name, sha256_of, write_private
 from .export_versions import save_versions, versions_path
+from .saved_pods import index_path, save_pod_directory
 
 #: Number of snapshots that are kept.
 _KEPT = 5
@@ -72,7 +74,7 @@ class SnapshotFolder:
         with file_errors("dest"):
             write_private(os.path.join(self.path, _LAST), json.dumps(content).encode())
 
-    def write(self, data: bytes) -> Snapshot:
+    def write(self, data: bytes, pods: PodDirectory) -> Snapshot:
         """Write a snapshot, unless the same one exists, and remove old ones."""
         sha256 = hashlib.sha256(data).hexdigest()
         path = os.path.join(self.path, f"cluster-{sha256}.json.gz")
@@ -83,6 +85,7 @@ class SnapshotFolder:
             else:
                 os.utime(path)
             save_versions(path, sha256)
+            save_pod_directory(path, pods)
             self._remove_old(path)
         return Snapshot(path, sha256, is_new)
 
@@ -93,6 +96,7 @@ class SnapshotFolder:
             if path != current:
                 with suppress(FileNotFoundError):
                     os.unlink(path)
+                    index_path(path).unlink(missing_ok=True)
                     versions_path(path).unlink()
 
 

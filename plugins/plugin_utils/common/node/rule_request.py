@@ -31,6 +31,7 @@ from ..runtime.transfer import ensure_on_node, remote_state_dir
 from ..variables.evaluated_once import evaluated_once
 from ..variables.option_variables import rewrite_messages
 from ..variables.settings import Options, Variables
+from .mapped_pods import MappedPods
 
 display = Display()
 
@@ -53,7 +54,10 @@ class RuleRequest(NamedTuple):
         for change in result.get("option_changes") or ():
             if change["name"] in options.variables:
                 change["variable"] = options.variables[change["name"]]
-        if warnings := result.pop(WARNINGS, None):
+        warnings = list(result.pop(WARNINGS, None) or ())
+        if source and arguments.get("state") != "absent":
+            warnings += MappedPods(arguments, source.path).warnings()
+        if warnings:
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         if "cluster_sha256" in arguments:
             # Messages name the user's files, not the copy on the node.
@@ -94,6 +98,7 @@ class RuleRequests:
             if arguments.get("cluster") and not boolean(arguments.get("remote_src"), strict=False):
                 source = self._send_cluster_file(arguments)
             if source:
+                arguments.update(MappedPods(arguments, source.path).arguments())
                 is_own_host = not task_of(self._action).delegate_to and not arguments.get("saves")
                 variables = Variables.of_task(self._action, self._variables)
                 arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"), variables,

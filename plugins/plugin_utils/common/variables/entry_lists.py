@@ -114,7 +114,8 @@ def _claims(option: str, entry: Any) -> Iterator[_Claim]:
     elif isinstance(entry.get("metadata"), dict):
         yield from _claims_of_object(str(entry.get("kind") or DEFAULT_KINDS.get(option, "")), entry)
     elif option == "mappings":
-        yield _Claim(f"floating IP {_canonical(entry['external'])}", "internal", _canonical(entry["internal"]))
+        field = "internal" if entry["internal"] else "endpoint"
+        yield _Claim(f"floating IP {_canonical(entry['external'])}", field, _canonical(entry[field]))
     elif option == "pools" and "cidr" in entry:
         yield _Claim(f"pool {_canonical(entry['cidr'])}", "masquerade", entry.get("masquerade") or False)
 

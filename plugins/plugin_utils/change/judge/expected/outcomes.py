@@ -25,6 +25,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import filterfalse
 from typing import NamedTuple
 
 from .....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
@@ -71,6 +72,7 @@ class _Fleet:
     def __init__(self, hosts: Mapping[str, NodePaths]) -> None:
         self.hosts, self.after = hosts, FleetPaths(hosts, is_after=True)
         self.nodes = {paths.node for paths in hosts.values()}
+        self.released = {address for paths in hosts.values() for address in paths.released}
         node_count = max((paths.node_count for paths in hosts.values()), default=0)
         #: Without Nodes in the objects, neither is known.
         self.is_whole, self.lacks_nodes = 0 < node_count <= len(self.nodes), node_count > len(self.nodes)
@@ -135,6 +137,9 @@ class _EntryJudge:
             yield self._empty._replace(host=host, grade=Grade.MET, is_partial=after.is_partial)
             return
         old_ends = self._fleet.ends(self._fleet.before, host, start, is_after=False)
+        if start.address in self._fleet.released and not any(end.way.translated_by for end in ends):
+            yield self._result(host, start, after._replace(reason="the pod of the floating IP has left its node"))
+            return
         if start.missing_endpoints:
             after = after._replace(reason=start.missing_endpoints)
         breaks = list(self._breaks(host, start, old_ends, _counted(ends)) if self._has_pods(start, ends)
@@ -233,7 +238,7 @@ class _EntryJudge:
         """Yield a break for each destination that no sender can reach any more, because some were not read."""
         for host, part in self._parts.items():
             for addresses, protocol, port in part.served:
-                for address in addresses:
+                for address in filterfalse(self._fleet.released.__contains__, addresses):
                     old, new = (side.arriving(host, address, protocol, port)
                                 for side in (self._fleet.before, self._fleet.after))
                     is_closed = all(way.fate not in (Fate.PASSES, Fate.UNKNOWN) for way in new)

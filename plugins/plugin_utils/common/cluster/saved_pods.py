@@ -1,0 +1,41 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps the index of all pods beside a cluster file, which omits most of them."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.stored.format import NewerFormatError, StateError
+from ....module_utils.stored.formats import POD_DIRECTORY
+from ..files import sha256_in_name, write_private
+
+
+def index_path(cluster_file: str) -> Path:
+    """Return the file with the pods of a snapshot, or of a temporary cluster file."""
+    path = Path(cluster_file)
+    return path.with_name(f"pods-{sha256_in_name(cluster_file) or path.name}.json")
+
+
+def save_pod_directory(cluster_file: str, index: PodDirectory) -> None:
+    """Write the pods that were read with a cluster file. Raises ``OSError``."""
+    if index.pods or index.has_all:
+        write_private(str(index_path(cluster_file)), json.dumps(POD_DIRECTORY.stamp(index._asdict())).encode())
+    else:
+        index_path(cluster_file).unlink(missing_ok=True)
+
+
+def saved_pod_directory(cluster_file: str) -> PodDirectory:
+    """Return them. Without a valid file, all pods are unknown. Raises ``ClusterFileError``."""
+    path = index_path(cluster_file)
+    try:
+        content = POD_DIRECTORY.read(json.loads(path.read_bytes()), str(path))
+        return PodDirectory(*(content[field] for field in PodDirectory._fields))
+    except NewerFormatError as error:
+        raise ClusterFileError(str(error)) from None
+    except (OSError, ValueError, KeyError, StateError):
+        return PodDirectory()

@@ -1,0 +1,66 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares the option ``mappings`` with the pods that the controller has read. The module reports invalid entries."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from functools import cached_property
+from typing import Any
+
+from ansible.module_utils.common.validation import check_type_dict, check_type_list
+
+from ....module_utils.cluster.kinds import names_of_pods
+from ....module_utils.felix.floating_ips.named_pods import stale_warnings
+from ....module_utils.felix.floating_ips.objects import FloatingIP, NamedMapping, named_mappings, read_mappings
+from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.messages import one_line, printable
+from ..cluster.saved_pods import saved_pod_directory
+
+
+class MappedPods:
+    """The mappings in the options of one module. Methods raise ``ClusterFileError``."""
+
+    def __init__(self, options: Mapping[str, Any], cluster_file: str) -> None:
+        """``cluster_file``: its path on the controller; empty if there is none."""
+        self._file = cluster_file
+        self._mappings: list[Any] = []
+        self._given: list[FloatingIP] = []
+        self._named: list[NamedMapping] = []
+        with suppress(TypeError, ValueError):
+            self._mappings = list(map(check_type_dict, check_type_list(options.get("mappings") or [])))
+            self._named, self._given = list(named_mappings(self._mappings, [])), read_mappings(self._mappings)[0]
+
+    @cached_property
+    def _index(self) -> PodDirectory:
+        return saved_pod_directory(self._file) if self._file else PodDirectory()
+
+    def arguments(self) -> dict[str, Any]:
+        """Return what the module needs besides its options."""
+        pods = {name: list(self._index.find(name)) for name in names_of_pods(self._mappings)}
+        return {"named_pods": pods} if pods else {}
+
+    def warnings(self) -> list[str]:
+        """Return how the cluster contradicts the given addresses."""
+        return list(map(printable, stale_warnings(self._given, self._index))) if self._given else []
+
+    def without_pods(self, others: Iterable[str]) -> list[str]:
+        """Return those internal and other addresses of which the cluster shows that no pod has them."""
+        addresses = [*(floating.internal.text for floating in self._given), *others]
+        return sorted(self._index.unused(addresses)) if addresses else []
+
+    def names(self, rules: Mapping[str, str]) -> dict[str, str]:
+        """Return the pod of each floating IP, as far as it is known. ``rules``: the internal address of each."""
+        owners = self._index.names_by_address()
+        names = {floating.external.text: floating.endpoint for floating in self._given
+                 if not floating.endpoint.startswith("mappings[") and not self._index.has_all
+                 and floating.endpoint not in self._index.pods}
+        names.update({external: owners[internal] for external, internal in rules.items() if internal in owners})
+        # The follower can know a newer address than the export.
+        counts = Counter(mapping.external.text for mapping in self._named)
+        counts.update(floating.external.text for floating in self._given)
+        names.update({external.text: pod for external, pod, _place in self._named if counts[external.text] == 1})
+        return {external: printable(one_line(name)) for external, name in names.items() if external in rules}

@@ -1,0 +1,125 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Mappings that name their pod, and those whose address has become stale."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from support.harness.agent import Agent
+from support.harness.fleet import Fleet
+from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
+
+EXTERNAL, OLD, NEW = "198.51.100.10", "10.244.1.10", "10.244.1.11"
+NAMED = {"external": EXTERNAL, "endpoint": "mail/smtp-0"}
+POD, STRANGER = running_pod("mail/smtp-0", "node1", OLD), running_pod("hr/payroll", "node1", OLD)
+MOVED = running_pod("mail/smtp-0", "node1", NEW)
+
+
+def with_endpoint(address, **fields):
+    target = {"kind": "Pod", "namespace": "mail", "name": "smtp-0"}
+    return {**endpoint_slice(),
+            "endpoints": [{"addresses": [address], "nodeName": "node1", "targetRef": target, **fields}]}
+
+
+@pytest.fixture
+def run(nft_node, tmp_path):
+    def module(objects, mappings=(NAMED,), **options):
+        (tmp_path / "cluster.json").write_text("\n".join(map(json.dumps, [kubernetes_node("node1"), *objects])))
+        result = nft_node.module(module=floating_ip, cluster=str(tmp_path / "cluster.json"), remote_src=True,
+                                 node_name="node1", state_dir=str(tmp_path / "state"), **options,
+                                 **({"mappings": list(mappings)} if mappings else {}))
+        return {**result, "pods": re.findall(r"--to-destination (\S+)", nft_node.save("ipv4"))}
+    return module
+
+
+def test_the_rules_are_those_of_the_annotation(run):
+    annotations = {"cni.projectcalico.org/floatingIPs": json.dumps([EXTERNAL])}
+    run([{**POD, "metadata": {**POD["metadata"], "annotations": annotations}}], None, enabled=True)
+    result = run([POD])
+    assert result["pods"] == [OLD] and not result["changed"] and not result.get("failed")
+
+
+@pytest.mark.parametrize(("objects", "pods", "warns"), [
+    ([MOVED, STRANGER], [NEW], False), ([MOVED, with_endpoint(OLD)], [NEW], False),
+    ([with_endpoint(NEW)], [NEW], False), ([running_pod("mail/smtp-0", "node2", NEW), STRANGER], [], False),
+    ([STRANGER], [], True), ([STRANGER, with_endpoint(OLD)], [], True), ([{"kind": "PodList", "items": []}], [], True),
+    ([{**POD, "status": {**POD["status"], "phase": "Failed"}}], [], True), ([running_pod("mail/smtp-0", "")], [], True),
+    ([{**POD, "spec": {**POD["spec"], "hostNetwork": True}}], [], True)])
+def test_what_the_pod_does_is_no_loss(run, objects, pods, warns):
+    run([POD])
+    result = run(objects, refuse=["losses"])
+    assert result["pods"] == pods and not result.get("failed"), result
+    assert ("no running pod mail/smtp-0" in str(result.get("warnings"))) == warns
+
+
+@pytest.mark.parametrize("objects", [
+    [], [STRANGER, service()], [with_endpoint(NEW, nodeName=None)], [with_endpoint("fd00::1")],
+    [{"kind": "EmptyKind", "metadata": {"name": "Pod"}}]])
+def test_an_unknown_pod_keeps_its_rule(run, objects):
+    run([POD])
+    result = run(objects)
+    assert result["pods"] == [OLD] and "kubectl get pods -A" in result["msg"]
+
+
+@pytest.mark.parametrize("earlier", [NAMED, {**NAMED, "internal": OLD, "endpoint": "mail/smpt-0"}])
+def test_a_misspelled_name_is_a_loss(run, earlier):
+    run([POD], [earlier])
+    result = run([POD], [{**NAMED, "endpoint": "mail/smpt-0"}], refuse=["losses"])
+    assert result["pods"] == [OLD] and "losses 1" in result["msg"]
+
+
+@pytest.mark.parametrize(("fields", "error"), [({}, "internal: None"), ({"endpoint": "smtp-0"}, "NAMESPACE/NAME")])
+def test_a_mapping_needs_an_address_or_a_name(run, fields, error):
+    assert error in run([POD], [{"external": EXTERNAL, **fields}])["msg"]
+
+
+def test_single_entries_by_name(run):
+    other = "10.244.1.99"
+    run([POD], [{"external": "198.51.100.99", "internal": other}])
+    assert run([POD], exclusive=False)["pods"] == [OLD, other]
+    assert run([STRANGER], exclusive=False, refuse=["losses"])["pods"] == [other]
+    assert run([MOVED], exclusive=False)["pods"] == [NEW, other]
+    assert run([], exclusive=False, state="absent")["pods"] == [other]
+
+
+def test_the_agent_restores_what_the_controller_has_looked_up(run, nft_node, tmp_path):
+    run([], named_pods={"mail/smtp-0": ["node1", {"ipv4": OLD}, True]}, remember=True)
+    nft_node.exec("nft", "flush", "ruleset")
+    Agent(nft_node, tmp_path).ok("restore")
+    assert f"--to-destination {OLD}" in nft_node.save("ipv4")
+
+
+@pytest.mark.parametrize(("objects", "endpoint", "text"), [
+    ([MOVED, STRANGER], "mail/smtp-0", f"has {NEW}, and hr/payroll has {OLD}"), ([MOVED], "our mail", "no pod has"),
+    ([with_endpoint(NEW)], "mail/smtp-0", f"has {NEW}"), ([STRANGER], "mail/smtp-0", "hr/payroll has"),
+    ([POD], "our mail", ""), ([POD], "mail/smtp-0", ""), ([], "mail/smtp-0", ""), ([MOVED, service()], "", "")])
+def test_a_stale_address_is_written_with_a_warning(run, objects, endpoint, text):
+    for _run in range(2):
+        result = run(objects, [{"external": EXTERNAL, "internal": OLD, "endpoint": endpoint}])
+        warnings = " ".join(result.get("warnings", ()))
+        assert result["pods"] == [OLD] and text in warnings and bool(warnings) == bool(text)
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_the_review_of_a_drained_node(nft_node, tmp_path):
+    nft_node.ip("route", "replace", "default", "via", "192.0.2.1")
+    nft_node.exec("sysctl", "-qw", "net.ipv4.ip_forward=1")
+    fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json", node_kube_nat=False,
+                  node_prerequisites=False, node_persistence=False, node_calico_nat=True, calico_nat_masq=False,
+                  calico_nat_host_ips=False, calico_nat_service_loop_block=False,
+                  node_expect=[{"from": "outside", "to": f"{EXTERNAL}:25"}],
+                  calico_nat_floating_ip_mappings=[{**NAMED, "internal": OLD},
+                                                   {"external": "198.51.100.11", "endpoint": "hr/payroll"}])
+    nft_node.module(module=floating_ip, mappings=[{**NAMED, "internal": OLD}], state_dir=str(fleet.state_dir("node1")))
+    fleet.write("cluster.json", {"kind": "List", "items": [
+        kubernetes_node("node1"), running_pod("mail/smtp-0", "node2", "10.244.2.10"),
+        running_pod("hr/payroll", "node1", NEW)]})
+    text = fleet.role("node", "--check").ok().flat
+    assert "the pod mail/smtp-0 has 10.244.2.10" in text and "1 not met" in text
+    assert f"floating IP 198.51.100.11: pod hr/payroll ({NEW})" in text
