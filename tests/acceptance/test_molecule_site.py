@@ -8,10 +8,11 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+from xml.etree import ElementTree
 
 import pytest
 import yaml
-from support.samples.user_repository import write_files
+from support.samples.user_repository import TOP, write_files
 
 NUMBERS = range(1, 6)
 CLUSTER = [
@@ -44,6 +45,7 @@ REPOSITORY = {
     "roles/firewall/tasks/main.yml": [
         {"apt": {"update_cache": True}, "when": "ansible_facts.os_family == 'Debian'"},
         {"package": {"name": "iptables"}},
+        {"lineinfile": {"path": "/etc/hosts", "line": "192.0.2.1 router"}},
         {"template": {"src": "rules.j2", "dest": "/etc/firewall.rules"}, "notify": "Load the firewall"}],
     "roles/firewall/handlers/main.yml": [
         {"name": "Load the firewall", "command": "iptables-restore --noflush /etc/firewall.rules"}],
@@ -69,9 +71,11 @@ def molecule(tmp_path):
     step("destroy")
 
 
-def failed_expectations(molecule):
+def failed_expectations(molecule, folder, cause):
     molecule("converge")
-    return set(re.findall(r"FAILED on (\w+): expect:(\w+)", molecule("verify", succeeds=False)))
+    assert molecule("verify", succeeds=False).count(cause) == 1
+    cases = ElementTree.parse(folder / "molecule/nodenet/nodenet-junit.xml").findall(".//testcase[failure]")
+    return {names for case in cases for names in re.findall(r"(\w+): expect:(\w+)", case.get("name"))}
 
 
 @pytest.mark.timeout(1500)
@@ -84,7 +88,8 @@ def test_an_ordinary_playbook_passes_until_the_firewall_of_a_group_drops(molecul
 
     write_files(tmp_path, {"group_vars/edge.yml": {"firewall_forward_policy": "DROP"}})
     # KUBE-FORWARD accepts the connections from outside, because they are masqueraded.
-    assert failed_expectations(molecule) == {("node4", "web"), ("node4", "egress")}
+    assert failed_expectations(molecule, tmp_path, "on node4, dropped by the policy DROP in chain FORWARD") == {
+        ("node4", "web"), ("node4", "egress")}
 
     write_files(tmp_path, {"site.yml": [{"hosts": "nodes", "tasks": [{"package": {"name": "nginx"}}]}]})
     assert "give it the tag molecule-notest" in molecule("converge", succeeds=False)
@@ -97,4 +102,40 @@ def test_replies_do_not_find_a_node_that_uses_the_address_of_another(molecule, t
                            "host_vars/node2.yml": {"calico_nat_masq_nat_outgoing_address": "192.0.2.13"},
                            "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}],
                            "molecule/nodenet/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
-    assert failed_expectations(molecule) == {("node1", "egress"), ("node2", "egress")}
+    assert failed_expectations(molecule, tmp_path, "to 192.0.2.12, which another node has") == {
+        ("node1", "egress"), ("node2", "egress")}
+
+
+@pytest.mark.timeout(1500)
+def test_the_firewall_of_the_receiver_is_named_and_its_own_server_counts(molecule, tmp_path):
+    tasks = [{"command": "systemd-run python3 -m http.server 22"},
+             {"wait_for": {"port": 22}},
+             {"command": "iptables -A INPUT -p tcp --dport 23 -j DROP"}]
+    expect = [{"name": f"port{port}", "from": "nodes", "to": f"node2:{port}"} for port in (22, 23, 24)]
+    write_files(tmp_path, {"host_vars/node1.yml": {"node_expect": expect},
+                           "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]},
+                                        {"hosts": "node2", "gather_facts": False, "tasks": tasks}],
+                           "molecule/nodenet/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
+    assert failed_expectations(molecule, tmp_path, "on node2, dropped by the rule") == {("node1", "port23")}
+
+
+@pytest.mark.timeout(1500)
+def test_the_example_for_a_scenario_of_your_own(tmp_path):
+    files, name = TOP / "playbooks/molecule/containers", f"nodenet-own-{os.getpid()}"
+    image, *configuration = subprocess.check_output([files / "image/build.sh", "bookworm"], text=True).split()
+    commands = {"create": f"run -d --name {name} --network none --cap-add NET_ADMIN,NET_RAW {image} sleep 1500",
+                "verify": f"exec {name} sh -c 'iptables-save | grep 10.96.0.30 && iptables-save | grep 10.96.0.0/12'",
+                "destroy": f"rm --force --time 0 {name}"}
+    write_files(tmp_path / "molecule/default", {
+        "cluster.json": yaml.safe_dump_all(CLUSTER),
+        "converge.yml": (TOP / "docs/molecule.md").read_text().partition("```yml\n")[2].partition("```")[0],
+        **{f"{step}.yml": [{"hosts": "localhost", "gather_facts": False, "tasks": [{"command": f"podman {command}"}]}]
+           for step, command in commands.items()},
+        "hosts.yml": {"all": {"hosts": {"node1": {"ansible_connection": "podman_piped", "ansible_pipelining": True,
+                                                  "podman_piped_container": name}}}},
+        "molecule.yml": {
+            "prerun": False, "scenario": {"test_sequence": ["create", "converge", "idempotence", "verify", "destroy"]},
+            "ansible": {"cfg": {"defaults": {"connection_plugins": str(files / "connection_plugins")}},
+                        "executor": {"args": {"ansible_playbook": [f"-i{tmp_path}/molecule/default/hosts.yml"]}}}}})
+    subprocess.run(["molecule", "test"], cwd=tmp_path, stdin=subprocess.DEVNULL, check=True,
+                   env={**os.environ, **dict(zip(["CONTAINERS_CONF"], configuration))})

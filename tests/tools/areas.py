@@ -76,10 +76,10 @@ def _git(top: Path, *arguments: str) -> str | None:
 def base(top: Path) -> str | None:
     """Return the commit at which the change begins, or None if the clone does not have it.
 
-    That is where HEAD has left NODENET_BASE, else the upstream branch or origin/main, else the commit before HEAD.
+    That is where HEAD has left NODENET_SINCE, else the upstream branch or origin/main, else the commit before HEAD.
     """
-    if os.environ.get("NODENET_BASE"):
-        return _git(top, "merge-base", os.environ["NODENET_BASE"], "HEAD")
+    if os.environ.get("NODENET_SINCE"):
+        return _git(top, "merge-base", os.environ["NODENET_SINCE"], "HEAD")
     head = _git(top, "rev-parse", "HEAD")
     for branch in ("@{upstream}", "origin/main", "HEAD~1"):
         commit = _git(top, "merge-base", branch, "HEAD")
@@ -94,7 +94,7 @@ def changed_files(top: Path) -> list[str] | None:
     paths = _git(top, "diff", "--name-only", "--no-renames", "-z", commit, "--") if commit else None
     if paths is None:
         return None
-    print(f"The change is what differs from {commit}. NODENET_BASE selects another commit.", file=sys.stderr)
+    print(f"The change is what differs from {commit}. NODENET_SINCE selects another commit.", file=sys.stderr)
     untracked = _git(top, "ls-files", "--others", "--exclude-standard", "-z") or ""
     return [path for path in f"{paths}\0{untracked}".split("\0") if path]
 

@@ -14,19 +14,23 @@ jobs:
   # Runs the code of a pull request. Give it nothing that reaches the cluster.
   molecule:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0
       - name: Install Ansible and the collection
         run: |
           python3 -m venv .nodenet-ci
           .nodenet-ci/bin/pip install --quiet ansible molecule netaddr jmespath
           export ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
           .nodenet-ci/bin/ansible-galaxy collection install --no-deps --force -r requirements.yml
+          export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles"
+          .nodenet-ci/bin/ansible-galaxy role install --force -r requirements.yml
       - name: Test the variables on containers
         env:
+          NODENET_QUEUE_BASE: ${{ github.event.merge_group.base_ref }}
           NODENET_TEST_VAULT_PASSWORD: ${{ secrets.NODENET_TEST_VAULT_PASSWORD }}
         run: |
           export PATH="$PWD/.nodenet-ci/bin:$PATH" ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
@@ -36,9 +40,33 @@ jobs:
             printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
             export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
           fi
+          export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles" NODENET_BASE=
+          rm -f molecule/nodenet*/review.md molecule/nodenet*/review.html
+          target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
+          case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
+          if [ -n "$target" ] && [ "$target" != "${CI_COMMIT_BRANCH:-}" ]; then
+            if ! NODENET_BASE=$(git merge-base HEAD "refs/remotes/origin/$target"); then
+              echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2
+              exit 1
+            fi
+          fi
+          ansible=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_ROLES_PATH,ANSIBLE_VAULT_PASSWORD_FILE
           image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
-          sudo --preserve-env="ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE,$image" env "PATH=$PATH" \
+          sudo --preserve-env="NODENET_BASE,$ansible,$image" env "PATH=$PATH" \
             molecule test -s nodenet --no-command-borders
+      - name: Show the review in the summary
+        if: always()
+        run: |
+          for file in molecule/*/review.md; do if [ -f "$file" ]; then cat "$file"; fi; done >>"$GITHUB_STEP_SUMMARY"
+
+      - name: Publish the review
+        if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: review
+          path: molecule/*/review.*
+          if-no-files-found: ignore
+
       - name: Publish the test results
         if: always()
         uses: actions/upload-artifact@v6

@@ -9,13 +9,17 @@ nodenet-molecule:
   rules:
     - if: $CI_COMMIT_BRANCH
   tags: [nodenet-molecule]
-  timeout: 30 minutes
+  timeout: 45 minutes
+  variables:
+    GIT_DEPTH: "0"
   before_script:
     - |
       python3 -m venv .nodenet-ci
       .nodenet-ci/bin/pip install --quiet ansible molecule netaddr jmespath
       export ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
       .nodenet-ci/bin/ansible-galaxy collection install --no-deps --force -r requirements.yml
+      export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles"
+      .nodenet-ci/bin/ansible-galaxy role install --force -r requirements.yml
   script:
     - |
       export PATH="$PWD/.nodenet-ci/bin:$PATH" ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
@@ -25,12 +29,23 @@ nodenet-molecule:
         printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
         export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
       fi
+      export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles" NODENET_BASE=
+      rm -f molecule/nodenet*/review.md molecule/nodenet*/review.html
+      target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
+      case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
+      if [ -n "$target" ] && [ "$target" != "${CI_COMMIT_BRANCH:-}" ]; then
+        if ! NODENET_BASE=$(git merge-base HEAD "refs/remotes/origin/$target"); then
+          echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2
+          exit 1
+        fi
+      fi
+      ansible=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_ROLES_PATH,ANSIBLE_VAULT_PASSWORD_FILE
       image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
-      sudo --preserve-env="ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE,$image" env "PATH=$PATH" \
+      sudo --preserve-env="NODENET_BASE,$ansible,$image" env "PATH=$PATH" \
         molecule test -s nodenet --no-command-borders
   artifacts:
     when: always
-    paths: [molecule/*/nodenet-junit.xml]
+    paths: [molecule/*/nodenet-junit.xml, molecule/*/review.*]
     reports:
       junit: molecule/*/nodenet-junit.xml
 

@@ -5,9 +5,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache, partial
+from typing import Any
 
 from ..agent.earlier_runs import last_configuration, read_earlier_runs
 from ..agent.last_applied import Configuration
@@ -18,6 +20,7 @@ from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.detection import detect_options
+from ..reconcile.result import RunResult
 from ..reconcile.run import run, run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import LAST_RULES
@@ -40,12 +43,18 @@ def _last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions
     with suppress(NetfilterError, ValueError, KeyError, OSError):
         stored = last_configuration(state_dir, definition.name)
         if params := other_readable_params(replace(task, cluster=None), stored):
-            last = Configuration(definition.name, dict(params)).options_for_rerun(definition.options)
-            last = replace(last, check_mode=True)
-            context = RunContext(last, definition.tables, CheckModeState(task.lock_timeout))
-            context.with_traffic = False
-            found = detect_options(definition, last, context, read_earlier_runs(state_dir, definition.name))
-            context = context.with_options(found.run_options)
-            plans = run(context, partial(definition.build, found.params, found.objects, context)).plans
-            return [change.after for change in run_plan(plans, context).rules_changes()]
+            result, context = check_again(definition, params, state_dir)
+            return [change.after for change in run_plan(result.plans, context).rules_changes()]
     return []
+
+
+def check_again(definition: ModuleDefinition[ModuleOptions], params: Mapping[str, Any],
+                state_dir: StateDir) -> tuple[RunResult, RunContext]:
+    """Run a module in check mode with the options that a run has recorded. Raises what the module raises."""
+    last = Configuration(definition.name, dict(params)).options_for_rerun(definition.options)
+    last = replace(last, check_mode=True)
+    context = RunContext(last, definition.tables, CheckModeState(last.lock_timeout))
+    context.with_traffic = False
+    found = detect_options(definition, last, context, read_earlier_runs(state_dir, definition.name))
+    context = context.with_options(found.run_options)
+    return run(context, partial(definition.build, found.params, found.objects, context)), context

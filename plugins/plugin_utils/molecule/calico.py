@@ -123,7 +123,7 @@ class CalicoChecks:
                 raise ScenarioError(f"{node.host}: the interface filter of masquerading, {short_repr(interface)}, is "
                                     "not the name of an interface")
             network.interfaces[node.name] = interface.replace("+", "0")
-        fixed = self._option("calico_nat_masq_nat_outgoing_address", "natOutgoingAddress") if version == 4 else None
+        fixed = self.nat_address() if version == 4 else None
         masqueraded = self.pools()[pool]
         seen = (fixed or network.node_address(node, version)) if masqueraded else source
         outside = network.outside_client(version)
@@ -144,6 +144,14 @@ class CalicoChecks:
             if (value(item, "spec", "nodeName") or value(item, "spec", "node")) in (self._node.name, None):
                 pairs += _translations(item)
         return {plain(external): plain(internal) for external, internal in pairs}
+
+    def written_floating_ips(self) -> dict[str, str]:
+        """Return the same, or none if the node gets no rules for them."""
+        return self.floating_ips() if self._node.gets_rules and not self._switched_off("calico_nat_floating_ip") else {}
+
+    def nat_address(self) -> str:
+        """Return the fixed source address of masqueraded connections; usually empty."""
+        return str(self._option("calico_nat_masq_nat_outgoing_address", "natOutgoingAddress") or "")
 
     def _floating_ip(self, external: str, network: Network, checks: Checks) -> None:
         node, internal = self._node, self.floating_ips()[external]

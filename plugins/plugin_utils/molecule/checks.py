@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from .nodes import Node
 from .settings import Settings
@@ -30,6 +30,18 @@ class Check:
     sender: str
     #: The check in the format of packets.py.
     request: dict[str, Any]
+
+    @property
+    def servers(self) -> list[str]:
+        """``ADDRESS PORT`` of each server that must reply, or must not."""
+        return [*self.request.get("replies_from", ()), *self.request.get("no_reply_from", ())]
+
+
+class FailureCause(NamedTuple):
+    """What a trace says about a check that has failed."""
+
+    host: str
+    text: str
 
 
 @dataclass

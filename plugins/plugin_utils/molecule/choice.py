@@ -14,7 +14,10 @@ from typing import Any
 
 from ansible.constants import LOCALHOST
 
+from ...module_utils.cluster.kinds import names_of_pods
 from ...module_utils.expectations.layout import is_within, valid_networks
+from .calico import CalicoChecks
+from .earlier import NEW_HOST
 from .expected import NodeExpectations
 from .export import Export, value, varied
 from .likeness import Likeness
@@ -43,20 +46,18 @@ class HostChoice:
 
 
 def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings,
-                 expected: Mapping[str, NodeExpectations]) -> HostChoice:
-    """Return the choice. ``hosts`` has the variables of each host, and ``expected`` those with a Node."""
+                 expected: Mapping[str, NodeExpectations], changes: Mapping[str, str]) -> HostChoice:
+    """Return the choice. ``hosts`` has the variables of each host, and ``expected`` those with a Node.
+
+    ``changes``: see ``changes_of``.
+    """
     nodes = [own.node for own in expected.values()]
     likeness = Likeness(export, nodes)
-    variants = _variants(export, nodes, likeness)
+    variants = _variants(export, nodes, likeness, changes)
     if settings.hosts:
         chosen = [node for node in nodes if node.host in settings.hosts]
     else:
-        endpoints = Counter(endpoint.node for endpoints in export.endpoints.values() for endpoint in endpoints)
-        busiest_first = sorted([node for node in nodes if node.gets_rules] or nodes,
-                               key=lambda node: -endpoints[node.name])
-        candidates = varied(busiest_first, lambda node: tuple(node.variables.get("group_names", ())))
-        needed = len({variants[node.host] for node in candidates})
-        chosen = _most_different(candidates, variants, settings.max_hosts or min(max(needed, _FEWEST), _MOST))
+        chosen = _by_variants(export, nodes, variants, changes, settings.max_hosts)
         if not settings.max_hosts:
             chosen = _with_all_expectations(chosen, expected)
 
@@ -78,6 +79,29 @@ def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
     return choice
 
 
+def _by_variants(export: Export, nodes: Sequence[Node], variants: Mapping[str, _Variant], changes: Mapping[str, str],
+                 limit: int | None) -> list[Node]:
+    endpoints = Counter(endpoint.node for endpoints in export.endpoints.values() for endpoint in endpoints)
+    busiest_first = sorted([node for node in nodes if node.gets_rules] or nodes, key=lambda node: -endpoints[node.name])
+    candidates = varied(busiest_first, lambda node: tuple(node.variables.get("group_names", ())))
+    # A host can also lose all its rules.
+    changed = _one_for_each_change([*candidates, *nodes], changes)
+    count = limit or min(max(len({variants[node.host] for node in (*candidates, *changed)}), _FEWEST), _MOST)
+    chosen = _most_different(changed[:count] or candidates[:1], candidates, variants, count)
+    # Only a host that has rules before and after the change shows what the export has lost.
+    lasting = [node for node in candidates if changes.get(node.host) != NEW_HOST]
+    return chosen if any(node in lasting for node in chosen) else [*chosen, *lasting[:1]]
+
+
+def _one_for_each_change(nodes: Sequence[Node], changes: Mapping[str, str]) -> list[Node]:
+    """Return the first host of each change. New hosts come last, because they have nothing to lose."""
+    first: dict[str, Node] = {}
+    for node in nodes:
+        if node.host in changes and (node.gets_rules or changes[node.host] != NEW_HOST):
+            first.setdefault(changes[node.host], node)
+    return [first[change] for change in sorted(first, key=NEW_HOST.__eq__)]
+
+
 def _nearest(host: str, tested: Sequence[str], variants: Mapping[str, _Variant]) -> tuple[str, list[str]]:
     """Return the tested host that differs least from another one, and what differs."""
     nearest = min(tested, key=lambda other: len(variants[host] - variants[other]))
@@ -95,12 +119,31 @@ def _with_all_expectations(chosen: Sequence[Node], expected: Mapping[str, NodeEx
     return nodes
 
 
-def _variants(export: Export, nodes: Sequence[Node], likeness: Likeness) -> dict[str, _Variant]:
+def _variants(export: Export, nodes: Sequence[Node], likeness: Likeness,
+              changes: Mapping[str, str]) -> dict[str, _Variant]:
     """Return the variant of each host."""
-    texts = {node.host: {**_comparable(export, node), **likeness.texts[node.host]} for node in nodes}
+    texts = {node.host: {**_comparable(export, node), **likeness.texts[node.host],
+                         "what the change does to it": changes.get(node.host, ""),
+                         "the pods that mappings name": _named_floating_ips(export, node),
+                         "its endpoints on the host network": _host_ports(export, node)} for node in nodes}
     names = {name for of_host in texts.values() for name in of_host}
     differing = [name for name in names if len({of_host.get(name) for of_host in texts.values()}) > 1]
     return {host: frozenset((name, of_host.get(name, "")) for name in differing) for host, of_host in texts.items()}
+
+
+def _named_floating_ips(export: Export, node: Node) -> str:
+    """One list of names gives each host other rules."""
+    has_names = names_of_pods(node.variables.get("calico_nat_floating_ip_mappings"))
+    return " ".join(sorted(CalicoChecks(export, node).written_floating_ips())) if has_names else ""
+
+
+def _host_ports(export: Export, node: Node) -> str:
+    """Return the ports that a firewall in the user's playbook must open on this host."""
+    if TRAITS not in node.variables:
+        return ""
+    addresses = set(node.addresses)
+    return str(sorted({(endpoint.port, endpoint.protocol) for endpoints in export.endpoints.values()
+                       for endpoint in endpoints if endpoint.address in addresses}))
 
 
 def _comparable(export: Export, node: Node) -> dict[str, str]:
@@ -131,10 +174,11 @@ def _covered(value_text: str, places: Sequence[Sequence[str]]) -> str:
     return re.sub(r":\S*/", "/", _containing(value_text, places))
 
 
-def _most_different(candidates: Sequence[Node], variants: Mapping[str, _Variant], count: int) -> list[Node]:
-    """Return the first candidate, and then each time the one that adds the most to those before it."""
+def _most_different(first: Sequence[Node], candidates: Sequence[Node], variants: Mapping[str, _Variant],
+                    count: int) -> list[Node]:
+    """Return the first hosts, and then each time the candidate that adds the most to those before it."""
     values_of = Counter(name for name, _text in frozenset().union(*variants.values()))
-    chosen, remaining = [candidates[0]], list(candidates[1:])
+    chosen, remaining = list(first), [node for node in candidates if node not in first]
 
     def gain(node: Node) -> tuple[float, bool]:
         tested = [variants[other.host] for other in chosen]

@@ -58,7 +58,7 @@ class NodeExpectations:
         layout, named = export.layout, export.placed_pods
         pods = layout.possible_pods_on(node.name)
         finder = ConnectionFinder(layout, Viewpoint(node.name, node.addresses, pods, list(INTERNET.values()),
-                                                    named.by_name, named.are_all))
+                                                    named.by_name, named.are_all, node.node_port_addresses))
         for entry in node.expectations:
             requested = requested_entry(entry, [node.host, node.name], groups)
             if unknown := [name for name in requested.unknown_names if name not in layout.nodes]:

@@ -20,6 +20,7 @@ from typing import Any
 import ansible.constants as C
 import yaml
 
+from ..change.judge.gate import REFUSING
 from ..common.cluster.yaml_documents import yaml_problem
 from ..common.files import COLLECTION
 from .ansible_cfg import configured_paths
@@ -49,9 +50,9 @@ _REPLACED: dict[str, Any] = {
     "calico_nat_cluster": "{{ node_cluster }}", "kube_nat_remote_src": False, "calico_nat_remote_src": False,
     "nodenet_hosts": _GROUP, "nodenet_serial": "100%", "nodenet_plan": False, "nodenet_current_endpoints": False,
     "nodenet_probes": [], "nodenet_probe_tasks": False, "nodenet_max_service_loss_percent": 100,
-    "nodenet_commit_confirm": False, "nodenet_strict": False, "node_probe_expectations": False,
-    "nodenet_refuse": [], "node_refuse": [], "kube_nat_refuse": [], "calico_nat_refuse": [],
-    "nodenet_accept": [], "node_accept": []}
+    "nodenet_commit_confirm": False, "nodenet_strict": False, "node_probe_expectations": False}
+#: Only the review has the user's values for these.
+_OF_VERDICT = (*REFUSING, "nodenet_accept", "node_accept")
 
 
 def environment(project: Path) -> dict[str, str]:
@@ -92,9 +93,25 @@ def converge_command(settings: Settings, work: Path, containers: Mapping[str, st
 
     ``lists``: the variables with expectations, which packets check. ``skip_tags``: those that Molecule has set.
     """
-    variables: dict[str, Any] = {name: [] for name in lists}
+    variables: dict[str, Any] = {name: [] for name in (*lists, *_OF_VERDICT)}
+    return _users_command("metal.nodenet.apply", settings, work, containers, variables, skip_tags)
+
+
+def review_command(settings: Settings, work: Path, containers: Mapping[str, str], accepted: Sequence[str],
+                   skip_tags: Iterable[str]) -> list[str]:
+    """Return the command that saves a review in ``work/nodenet``. ``accepted`` replaces ``nodenet_accept``."""
+    *command, playbook = _users_command("metal.nodenet.plan", settings, work, containers, {}, skip_tags)
+    if accepted:
+        names = ", ".join(f"!unsafe {json.dumps(name, ensure_ascii=False)}" for name in accepted)
+        (work / "accepted.yml").write_text(f"nodenet_accept: [{names}]\n", encoding="utf-8")
+        command.append(f"--extra-vars=@{work / 'accepted.yml'}")
+    return [*command, "--check", "--diff", playbook] if settings.playbook else [*command, playbook]
+
+
+def _users_command(default: str, settings: Settings, work: Path, containers: Mapping[str, str],
+                   variables: dict[str, Any], skip_tags: Iterable[str]) -> list[str]:
     if not settings.playbook:
-        return isolated_playbook("metal.nodenet.apply", settings, work, containers, variables)
+        return isolated_playbook(default, settings, work, containers, variables)
     variables.update(node_cluster=settings.cluster, nodenet_serial=None, nodenet_max_service_loss_percent=None)
     *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
     return [*command, f"--limit={_GROUP}", *(f"--tags={tag}" for tag in settings.tags),

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ..common.report.junit import ERROR, FAILURE, SKIPPED, Case, format_junit
-from .checks import Check
+from .checks import Check, FailureCause
 from .plan import Plan, failure_lines
 from .settings import ScenarioError
 
@@ -38,12 +38,13 @@ def variable_cases(problems: Mapping[str, Sequence[str]]) -> list[Case]:
     return [Case(f"{host}: variables", FAILURE, "wrong variable", lines) for host, lines in problems.items()]
 
 
-def verify_cases(plan: Plan, failed: Sequence[tuple[Check, str]]) -> Iterator[Case]:
+def verify_cases(plan: Plan, failed: Sequence[tuple[Check, str]],
+                 causes: Mapping[int, FailureCause] | None = None) -> Iterator[Case]:
     """Yield a case for each check, for each host without a container, and for each reason to leave something out."""
-    results = {id(check): result for check, result in failed}
+    results, causes = {id(check): result for check, result in failed}, causes or {}
     for check in (*plan.checks.all, *(check for check, _reason in plan.checks.failed)):
         if id(check) in results:
-            details = [line.strip() for line in failure_lines(check, results[id(check)])]
+            details = [line.strip() for line in failure_lines(check, results[id(check)], causes.get(id(check)))]
             yield Case(f"{check.host}: {check.name}", FAILURE, "failed", details)
         else:
             yield Case(f"{check.host}: {check.name}", "", "", [])

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Sequence
 from ipaddress import ip_network
 from typing import Any
 
+from ...module_utils.expectations.expectation import as_address
 from .export import Export, family, value
 from .nodes import Node
 
@@ -59,6 +60,7 @@ class Network:
         self._chosen: dict[object, str | None] = {}
         #: The name of a node's interface, if it is not eth0.
         self.interfaces: dict[str, str] = {}
+        self._nat_addresses: dict[str, set[str]] = defaultdict(set)
 
     def add_endpoint(self, address: str, port: int, node: str) -> None:
         """Let a stand-in reply at an address. It is on its node if that is tested."""
@@ -68,6 +70,13 @@ class Network:
     def add_client(self, address: str, node: str) -> None:
         """Place a client. It gets its own namespace, because it can also be an endpoint of other clients."""
         self.places.setdefault(address, (node, f"pod{len(self.places)}"))
+
+    def add_for_review(self, node: str, pods: Iterable[str], nat_address: str) -> None:
+        """Give a node what a review expects of the real one: routes to its pods, and its address for masquerading."""
+        for pod in pods:
+            self.places.setdefault(pod, (node, ENDPOINTS))
+        if as_address(nat_address) and nat_address not in {*self._node_addresses, *self.places}:
+            self._nat_addresses[node].add(nat_address)
 
     def node_address(self, node: Node, version: int) -> str:
         """Return the source address of a node. A spare one stands in if its Node has none of this family."""
@@ -151,7 +160,10 @@ class Network:
                      f"{address}/128" if address == self.node_address(node, 6) else f"{address}/128 preferred_lft 0"
                      for address, place in self.places.items() if place == (node.name, "")]
         return {**self._servers(node.name), "links": [{"name": interface, "to": GATEWAY, "port": port}],
-                "addresses": {interface: [*addresses, f"{NODE_END[4]}/30 scope link", f"{NODE_END[6]}/64"]},
+                "addresses": {interface: [*addresses, f"{NODE_END[4]}/30 scope link", f"{NODE_END[6]}/64"],
+                              "lo": sorted(self._nat_addresses[node.name])},
+                # Its servers run only during verify, so that they take no port from the user's programs.
+                "has_server": False,
                 "routes": [f"default via {GATEWAY_END[4]} dev {interface} src {self.node_address(node, 4)}",
                            f"default via {GATEWAY_END[6]} dev {interface}"],
                 "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/send_redirects": 0 for name in ("all", interface)}}}

@@ -11,10 +11,12 @@ from functools import cached_property
 from typing import Any
 
 from ansible.constants import LOCALHOST
+from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.cluster.fields import is_name
 from ...module_utils.expectations.expectation import Expectation
+from ...module_utils.expectations.layout import is_within, valid_networks
 from ...module_utils.messages import short_repr
 from ..common.variables.expect_variables import read_expectations
 from .export import Export, Item, family, plain, value
@@ -40,6 +42,12 @@ class Node:
         entries = value(self.item, "status", "addresses") or ()
         return list(dict.fromkeys(plain(entry["address"]) for kind in ("InternalIP", "ExternalIP")
                                   for entry in entries if entry.get("type") == kind))
+
+    @property
+    def node_port_addresses(self) -> list[str]:
+        """Those of its addresses that a variable selects for node ports; none if no variable does."""
+        networks = valid_networks(check_type_list(self.variables.get("kube_nat_nodeport_addresses") or []))
+        return [address for address in self.addresses if is_within(address, networks)]
 
     @property
     def gets_rules(self) -> bool:

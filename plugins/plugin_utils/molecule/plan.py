@@ -9,6 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_network
+from itertools import product
 from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
@@ -17,11 +18,12 @@ from ...module_utils.expectations.layout import is_within, of_family, valid_netw
 from ...module_utils.messages import join_first, one_line, printable
 from ...module_utils.netfilter.model import FAMILIES
 from .calico import CalicoChecks
-from .checks import Check, Checks
+from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
+from .earlier import EarlierNode, changes_of, unseen_moves
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
-from .network import Network
+from .network import GATEWAY, Network
 from .nodes import Node, find_nodes
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
@@ -38,6 +40,10 @@ class Plan:
     hosts: HostChoice
     network: dict[str, dict[str, Any]]
     checks: Checks
+    #: The Node, or the gateway, and the pod that have each address.
+    places: Mapping[str, tuple[str, str]]
+    #: See ``unseen_moves``.
+    moved_away: Mapping[str, str]
 
     @property
     def nodes(self) -> list[Node]:
@@ -45,29 +51,60 @@ class Plan:
         return self.hosts.nodes
 
 
-def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> Plan:
-    """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check."""
+def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings,
+              earlier: Mapping[str, EarlierNode] | None = None) -> Plan:
+    """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check.
+
+    ``earlier``: the Nodes of the base, if there is one.
+    """
     export, checks = Export(items), Checks(settings)
     groups = groups_of(hosts)
     expected = {node.host: NodeExpectations(export, node, groups) for node in find_nodes(export, hosts, settings)}
-    choice = choose_hosts(export, hosts, settings, expected)
-    calico = [CalicoChecks(export, node) for node in choice.nodes]
-    pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
-    network = Network(export, choice.nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
-    for node in choice.nodes:
-        expected[node.host].place_clients(network)
-    _add_services(export, choice.nodes, network, checks, pools)
-    for node, calico_checks in zip(choice.nodes, calico):
-        calico_checks.add(network, checks)
-        expected[node.host].add(network, checks)
-        if not any(check.host == node.host for check in checks.all):
-            raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
-    add_unsent(expected, choice.nodes, checks)
+    earlier = earlier or {}
+    present = {own.node.name: EarlierNode.of(export, own.node) for own in expected.values() if earlier}
+    changes = changes_of(earlier, present)
+    choice = choose_hosts(export, hosts, settings, expected, changes)
+    # A host that loses its rules has a container only for the review.
+    tested = [node for node in choice.nodes if node.gets_rules or node.host not in changes]
+    network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], checks)
+    add_unsent(expected, tested, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
     if choice.identifying and choice.same_as:
         checks.left_out["differences in values that seem to identify a host"] = choice.identifying
-    return Plan(choice, network.describe(), checks)
+    _note_other_firewalls(export, network, checks)
+    names = [node.name for node in choice.nodes]
+    for side, name in product((present, earlier), names):
+        if name in side:
+            network.add_for_review(name, side[name].pods, side[name].nat_address)
+    return Plan(choice, network.describe(), checks, network.places, unseen_moves(earlier, present, names))
+
+
+def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations], checks: Checks) -> Network:
+    """Add the checks with packets, and return the network that they need. ``nodes``: all with a container."""
+    if not tested:
+        raise ScenarioError("there is nothing to test, because no host with a container gets rules")
+    calico = [CalicoChecks(export, own.node) for own in tested]
+    pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
+    network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
+    for own in tested:
+        own.place_clients(network)
+    _add_services(export, [own.node for own in tested], network, checks, pools)
+    for own, calico_checks in zip(tested, calico):
+        calico_checks.add(network, checks)
+        own.add(network, checks)
+        if own.node.host not in {check.host for check in checks.all}:
+            raise ScenarioError("\n".join([f"there is nothing to test on {own.node.host}.", *_left_out(checks)]))
+    return network
+
+
+def _note_other_firewalls(export: Export, network: Network, checks: Checks) -> None:
+    """Name the servers on the host network for which the gateway replies."""
+    for check in checks.all:
+        for address in (server.split()[0] for server in check.servers):
+            if (node := export.layout.node_by_address.get(address)) and network.places[address][0] == GATEWAY:
+                checks.left_out["the firewalls of hosts without a container, for servers on their network"].add(
+                    f"{check.subject} on {node}")
 
 
 def _add_services(export: Export, nodes: Sequence[Node], network: Network, checks: Checks,
@@ -130,15 +167,24 @@ def summary(plan: Plan) -> Iterator[str]:
         yield f"  {', '.join(hosts)}: {reason}"
 
 
-def failures(failed: Sequence[tuple[Check, str]]) -> Iterator[str]:
-    """Yield the lines that describe failed checks, each with what has happened."""
+def failures(failed: Sequence[tuple[Check, str]], causes: Mapping[int, FailureCause]) -> Iterator[str]:
+    """Yield the lines that describe failed checks, once for each cause. ``causes``: by the ``id`` of a check."""
     yield f"{len(failed)} checks failed, of {_some({check.subject for check, _result in failed})}"
+    alike: dict[object, list[tuple[Check, str]]] = defaultdict(list)
     for check, result in failed:
-        yield f"FAILED on {one_line(check.host)}: {one_line(check.name)}"
-        yield from failure_lines(check, result)
+        alike[causes[id(check)].text if id(check) in causes else id(check)].append((check, result))
+    for (first, result), *others in alike.values():
+        checks, cause = [check for check, _result in others], causes.get(id(first))
+        if cause:
+            cause = cause._replace(host=_some({causes[id(check)].host for check in (first, *checks)}))
+        yield f"FAILED on {one_line(first.host)}: {one_line(first.name)}"
+        yield from failure_lines(first, result, cause)
+        if checks:
+            yield (f"  with this cause, {len(checks)} more FAILED on {_some({check.host for check in checks})}: "
+                   f"{_some({check.subject for check in checks})}")
 
 
-def failure_lines(check: Check, result: str) -> list[str]:
+def failure_lines(check: Check, result: str, cause: FailureCause | None) -> list[str]:
     """Return what a check has expected, and what has happened."""
     request = check.request
     if not request:
@@ -149,7 +195,8 @@ def failure_lines(check: Check, result: str) -> list[str]:
         expected += f"; client address {'other than ' if request['masqueraded'] else ''}{request['source']}"
     if "client_addresses" in request:
         expected += f"; client address {request['client_addresses'][0]}"
-    return [f"  expected: {expected}", f"  got:      {result}"]
+    lines = [f"  expected: {expected}", f"  got:      {result}"]
+    return [*lines, printable(f"  cause:    on {cause.host}, {cause.text}")] if cause else lines
 
 
 def _left_out(checks: Checks) -> Iterator[str]:

@@ -9,10 +9,9 @@ import hashlib
 import json
 import os
 import re
-import subprocess
-import sys
-from collections import defaultdict, deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import shutil
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -22,30 +21,29 @@ from ...module_utils.messages import first_names
 from ..common.cluster.sources import load_cluster
 from ..common.report.junit import FAILURE, Case
 from ..common.variables.entry_lists import EXPECT, parts_of
-from .checks import Check
+from .base import BASE, BaseCheckout
+from .causes import find_causes
+from .checkout import Checkout, PlaybookFailed, read_json
+from .containers import Containers
+from .earlier import EarlierNode
+from .export import Export
 from .isolation import (
-    CONTAINER_FILES,
     converge_command,
-    environment,
-    isolated_playbook,
-    repository_environment,
     write_json,
 )
 from .junit import variable_cases, verify_cases, write_cases, write_error
-from .network import CLIENT_MARK, GATEWAY, GATEWAY_END, NODE_END, gateway_rules, port_of
+from .nodes import find_nodes
 from .plan import Plan, failures, make_plan, summary
-from .settings import ScenarioError, Settings, read_settings
-from .variables import TRAITS, InventoryHost, variable_problems
+from .review import ChangeReview
+from .sending import send_checks
+from .settings import ScenarioError, Settings
+from .variables import TRAITS, variable_problems
 
-#: Checks that a container runs at the same time, each in a thread.
-_BATCH = 100
-#: The gateway's routing table for packets of its client.
-_TABLE = 100
 #: Lines of a failed playbook that the JUnit file repeats.
 _LAST_LINES = 60
-#: Without sources, apt updates its cache without a network. With the stamp, Ansible reports no change for that.
-_OFFLINE_APT = ("rm -f /etc/apt/sources.list.d/*; : >/etc/apt/sources.list; mkdir -p /var/lib/apt/periodic; "
-                "touch /var/lib/apt/periodic/update-success-stamp")
+#: Molecule skips this tag in the step idempotence, which runs the playbook of converge.
+_OF_IDEMPOTENCE = "molecule-idempotence-notest"
+_INVALID = (ValueError, KeyError, TypeError, AttributeError)
 _HOW_TO_SKIP = (". If a task cannot work in a container, give it the tag molecule-notest, or add one of its tags to "
                 "skip_tags in settings.yml. If a package is missing, add it to the file packages beside settings.yml")
 
@@ -59,13 +57,13 @@ class Scenario:
     def __init__(self, molecule: Mapping[str, str], show: Callable[[str], None], skip_tags: Sequence[str] = ()) -> None:
         if "MOLECULE_SCENARIO_DIRECTORY" not in molecule:
             raise ScenarioError("this playbook is a step of a Molecule scenario. Run: molecule test -s nodenet")
-        self._directory, self._project, self._work = (
+        self._directory, project, self._work = (
             Path(molecule[f"MOLECULE_{name}_DIRECTORY"]) for name in ("SCENARIO", "PROJECT", "EPHEMERAL"))
-        self._release = molecule.get("NODENET_DEBIAN_RELEASE", "bookworm")
-        self._id = hashlib.sha256(bytes(self._directory)).hexdigest()[:8]
+        self._head = Checkout(project, self._directory / "settings.yml", self._work, show)
+        self._containers = Containers(self._head, molecule.get("NODENET_DEBIAN_RELEASE", "bookworm"))
+        self._revision, self._review = molecule.get(BASE, ""), ChangeReview(self._head)
         self._show, self._skip_tags = show, skip_tags
         self._cases: list[Case] = []
-        self._playbook_output: deque[str] = deque(maxlen=_LAST_LINES)
 
     def run(self, step: str, check_mode: bool = False) -> bool:
         """Run a step, and return whether it has changed something. The JUnit file passes only after a good verify."""
@@ -82,7 +80,8 @@ class Scenario:
             if any(case.outcome == FAILURE for case in self._cases):
                 write_cases(self._directory, self._cases)
             else:
-                write_error(self._directory, step, *str(error).splitlines(), *self._playbook_output)
+                output = error.lines[-_LAST_LINES:] if isinstance(error, PlaybookFailed) else ()
+                write_error(self._directory, step, *str(error).splitlines(), *output)
             raise
         if step == "verify":
             write_cases(self._directory, self._cases)
@@ -93,120 +92,139 @@ class Scenario:
 
     def create(self) -> bool:
         """Start and connect the containers."""
-        plan = self._plan
-        self.destroy()
-        names = {GATEWAY: "gateway", **{node.name: port_of(position) for position, node in enumerate(plan.nodes)}}
-        containers = {name: f"nodenet-{self._id}-{suffix}" for name, suffix in names.items()}
-        # Linux limits a host name to 64 characters.
-        hosts = {name[:64]: {"container": container, "container_init": name != GATEWAY}
-                 for name, container in containers.items()}
-        inventory = write_json(self._work / "containers.json", {"containers": {"hosts": hosts}})
-        variables = write_json(self._work / "create.json", {
-            "scenario_directory": str(self._directory), "checkout_id": self._id, "debian_release": self._release})
-        self._run_playbook(["ansible-playbook", "-i", inventory, "-e", f"@{variables}",
-                            str(CONTAINER_FILES / "create.yml")])
-        network = [[name, containers[name], description] for name, description in plan.network.items()]
-        self._run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
-                   write_json(self._work / "network.json", network)])
-        self._exec(containers[GATEWAY], "nft", gateway_rules(plan.network[GATEWAY]))
-        for version in GATEWAY_END:
-            self._exec(containers[GATEWAY], "ip", f"-{version}", "rule", "add", "fwmark", str(CLIENT_MARK),
-                       "table", str(_TABLE))
-        for node in plan.nodes:
-            self._exec(containers[node.name], "timeout", "120", "sh", "-c", f"{_OFFLINE_APT}; "
-                       "until systemctl is-system-running | grep -qE 'running|degraded'; do sleep 0.2; done")
-        write_json(self._work / "created.json", {"containers": containers, "layout": self._content()})
+        if self._revision:
+            self._review.remove()
+        self._containers.create(self._plan)
         return True
 
     def converge(self) -> bool:
         """Run apply or the user's playbook. It has changed something if it says so, or if the rules then differ."""
-        (self._work / "converged.json").unlink(missing_ok=True)
+        containers, reviews = self._containers, self._revision and _OF_IDEMPOTENCE not in self._skip_tags
+        if reviews:
+            self._review.remove()
         # Other variables can choose other hosts.
-        is_outdated = (self._read("created.json") or {}).get("layout") != self._content()
+        is_outdated = not containers.fit(self._plan)
         if is_outdated:
-            self.create()
-        containers = self._read("created.json")["containers"]
-        hosts = {node.host: containers[node.name] for node in self._plan.nodes}
-        before = [self._exec(container, "rules.py", "print") for container in hosts.values()]
-        lists = [EXPECT, *(name for node in self._plan.nodes for name in parts_of(EXPECT, node.variables))]
-        output = self._run_playbook(converge_command(self._settings, self._work, hosts, lists, self._skip_tags),
-                                    self._of_repository, _HOW_TO_SKIP if self._settings.playbook else "")
-        after = [self._exec(container, "rules.py", "print") for container in hosts.values()]
-        write_json(self._work / "converged.json", _digest(self._plan))
+            containers.create(self._plan)
+        if reviews:
+            self._review_change()
+        hosts = {node.host: node.name for node in self._plan.nodes}
+        before = [containers.run(node, "rules.py", "print") for node in hosts.values()]
+        output = self._write(self._head, hosts, [name for node in self._plan.nodes
+                                                 for name in parts_of(EXPECT, node.variables)])
+        after = [containers.run(node, "rules.py", "print") for node in hosts.values()]
+        containers.note(_digest(self._plan))
         # Molecule reads the recap in the same way.
         return is_outdated or before != after or re.search("changed=[1-9]", output) is not None
 
+    def _write(self, checkout: Checkout, hosts: Mapping[str, str], lists: Sequence[str]) -> str:
+        """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""
+        containers, settings = self._containers, checkout.settings
+        containers.note("an unfinished playbook")
+        names = {host: containers.name_of(node) for host, node in hosts.items()}
+        command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
+        output = checkout.run_playbook(command, checkout.search_paths, _HOW_TO_SKIP if settings.playbook else "")
+        if settings.playbook and _OF_IDEMPOTENCE not in self._skip_tags:
+            missing = {host: texts for host, node in hosts.items() if (texts := containers.ask(node, "flushed"))}
+            if missing:
+                raise ScenarioError(_flush_message(missing, output))
+        return output
+
+    def _review_change(self) -> None:
+        """Give the containers the rules of the base, and review the working tree on them."""
+        containers, plan = self._containers, self._plan
+        if problem := self._earlier["problem"] or self._write_base():
+            if containers.content:
+                containers.create(plan)
+            case = self._review.leave_out(f"The base {self._base.commit[:12]} cannot converge, so the scenario tests "
+                                          f"fresh containers. The cause: {self._base.as_in_head(problem)}")
+        else:
+            hosts = {node.host: containers.name_of(node.name) for node in plan.nodes}
+            case = self._review.run(plan, self._base, hosts, self._skip_tags)
+        write_json(self._base.work / "case.json", case)
+        if case.outcome == FAILURE:
+            self._cases.append(case)
+            raise ScenarioError(f"the review refuses this change, see above or {self._directory / 'review.md'}")
+
+    def _write_base(self) -> str:
+        """Return why the containers cannot get the rules of the base. After a refusal, they still have them."""
+        containers, commit = self._containers, self._base.commit
+        if containers.content == commit:
+            return ""
+        if containers.content:
+            containers.create(self._plan)
+        nodes = {node.name: old for node in self._plan.nodes if (old := self._earlier_nodes.get(node.name))}
+        if not nodes:
+            return "it has none of the hosts with a container"
+        self._show(f"Writing the rules of the base {commit[:12]}")
+        try:
+            self._write(self._base, {old.host: name for name, old in nodes.items()},
+                        [name for old in nodes.values() for name in old.lists])
+        except PlaybookFailed:
+            return "its playbook has failed, see the log"
+        except ScenarioError as error:
+            return str(error)
+        containers.note(commit)
+        return ""
+
     def verify(self) -> bool:
-        """Send the packets of all checks, one node after the other, and print the summary."""
+        """Send the packets of all checks, and print the summary."""
         plan = self._plan
-        if self._read("converged.json") != _digest(plan):
+        if self._containers.content != _digest(plan):
             raise ScenarioError("the containers do not exist, or do not have the present hosts, addresses and "
-                                "variables. Run molecule converge first")
-        containers = self._read("created.json")["containers"]
-        failed = list(plan.checks.failed)
-        for position, node in enumerate(plan.nodes):
-            # An earlier run must not decide where a packet goes.
-            for name in (node.name, GATEWAY):
-                self._exec(containers[name], "conntrack", "--flush")
-            # The client outside sends everything to this node, and packets that the node returns go back to it.
-            self._exec(containers[GATEWAY], "ip", "-batch", "-", stdin="".join(
-                f"route replace default via {address} dev {port_of(position)} table {table}\n"
-                for address in NODE_END.values() for table in (_TABLE, "main")))
-            for sender in (node.name, GATEWAY):
-                failed += self._send(containers[sender], [check for check in plan.checks.all
-                                                          if (check.host, check.sender) == (node.host, sender)])
-        self._cases += verify_cases(plan, failed)
+                                f"variables. Run molecule converge first, with the same {BASE}")
+        sent, causes = send_checks(plan, self._containers), {}
+        try:
+            causes = find_causes(plan, self._containers, [check for check, _result in sent])
+        except ScenarioError as error:
+            self._show(f"The failed connections cannot be traced: {error}")
+        failed = [*plan.checks.failed, *sent]
+        if self._revision and (reviewed := read_json(self._base.work / "case.json")):
+            self._cases.append(Case(*reviewed))
+        self._cases += verify_cases(plan, failed, causes)
         for line in summary(plan):
             self._show(line)
         if failed:
-            headline, *details = failures(failed)
+            headline, *details = failures(failed, causes)
             for line in details:
                 self._show(line)
             raise ScenarioError(headline)
         return False
 
     def destroy(self) -> bool:
-        """Remove the containers, also those of earlier settings."""
-        for name in ("created.json", "converged.json"):
-            (self._work / name).unlink(missing_ok=True)
-        containers = self._run(["podman", "ps", "--all", "--quiet", f"--filter=label=metal.nodenet={self._id}"]).split()
-        if containers:
-            self._run(["podman", "rm", "--force", "--time=0", *containers])
-        return bool(containers)
+        """Remove the containers, and the copy of the base."""
+        shutil.rmtree(self._work / "base", ignore_errors=True)
+        return self._containers.destroy()
 
     @cached_property
-    def _settings(self) -> Settings:
-        return read_settings(self._directory / "settings.yml", self._project)
+    def _base(self) -> BaseCheckout:
+        return BaseCheckout(self._head, self._revision)
 
     @cached_property
-    def _of_repository(self) -> dict[str, str]:
-        try:
-            return repository_environment(self._project, self._settings)
-        except ValueError as error:
-            raise ScenarioError(str(error)) from None
+    def _earlier(self) -> dict[str, Any]:
+        """The ``nodes`` of the base, or the ``problem`` with them. They are read once for all steps."""
+        base = self._base
+        known: dict[str, Any] = read_json(base.work / "nodes.json") or {}
+        if known.get("commit") != base.commit:
+            known = {"commit": base.commit, "nodes": {}, "problem": ""}
+            try:
+                base.copy()
+                known["nodes"] = _nodes_of(base)
+            except (ScenarioError, *_INVALID) as error:
+                known["problem"] = str(error)[:2000] or repr(error)
+            write_json(base.work / "nodes.json", known)
+        return known
 
-    def _content(self) -> list[Any]:
-        """Return what needs new containers if it changes."""
-        packages = self._directory / "packages"
-        return [*_layout(self._plan), packages.read_text(encoding="utf-8") if packages.is_file() else ""]
-
-    def _read(self, name: str) -> Any:
-        """Return what an earlier step has written, or None."""
-        path = self._work / name
-        return json.loads(path.read_text(encoding="utf-8")) if path.exists() else None
+    @cached_property
+    def _earlier_nodes(self) -> dict[str, EarlierNode]:
+        return {name: EarlierNode(*fields) for name, fields in self._earlier["nodes"].items()} if self._revision else {}
 
     def host_variables(self) -> dict[str, dict[str, Any]]:
         """Return the variables of each host, as Ansible evaluates them. Raises ``ScenarioError`` for wrong ones."""
-        path = self._work / "host_variables.json"
-        self._run(isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self._settings, self._work, {},
-                                    {"variables_file": str(path), "molecule_playbook": self._settings.playbook}),
-                  "cannot read the inventory or the playbook. They are read without network access",
-                  variables=self._of_repository)
-        hosts: dict[str, InventoryHost] = self._read(path.name)
-        path.unlink()
+        hosts = self._head.read_hosts()
         by_host, by_problem = defaultdict(list), defaultdict(list)
         for name, host in hosts.items():
-            for problem in variable_problems(host, self._settings):
+            for problem in variable_problems(host, self._head.settings):
                 by_host[name].append(problem)
                 by_problem[problem].append(name)
         if by_problem:
@@ -217,58 +235,34 @@ class Scenario:
 
     @cached_property
     def _plan(self) -> Plan:
+        settings, earlier = self._head.settings, self._earlier_nodes
         try:
-            return make_plan(load_cluster(self._settings.cluster), self.host_variables(), self._settings)
+            return make_plan(load_cluster(settings.cluster), self.host_variables(), settings, earlier)
         except ClusterFileError as error:
             raise ScenarioError(str(error)) from None
-        except (ValueError, KeyError, TypeError, AttributeError) as error:
+        except _INVALID as error:
             raise ScenarioError(f"the export or a variable has an invalid or missing value: {error!r}. The playbook "
                                 "metal.nodenet.plan names its object and field") from None
 
-    def _send(self, container: str, checks: Sequence[Check]) -> Iterator[tuple[Check, str]]:
-        """Yield the checks that fail, each with what has happened."""
-        for start in range(0, len(checks), _BATCH):
-            batch = checks[start:start + _BATCH]
-            requests = json.dumps([check.request for check in batch])
-            results = json.loads(self._exec(container, "packets.py", "results", stdin=requests))
-            yield from ((check, result) for check, (ok, result) in zip(batch, results, strict=True) if not ok)
 
-    def _exec(self, container: str, *argv: str, stdin: str = "") -> str:
-        return self._run(["podman", "exec", *(["--interactive"] if stdin else []), container, *argv], stdin=stdin)
-
-    def _run(self, argv: Sequence[str], problem: str = "", stdin: str = "",
-             variables: Mapping[str, str] | None = None) -> str:
-        try:
-            done = subprocess.run(argv, input=stdin, capture_output=True, text=True, check=False, cwd=self._project,
-                                  env={**environment(self._project), **(variables or {})})
-        except FileNotFoundError:
-            raise ScenarioError(f"the scenario needs the command {argv[0]}. Install it") from None
-        if done.returncode != 0:
-            raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
-        return done.stdout
-
-    def _run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, advice: str = "") -> str:
-        """Run a playbook, print its output as it comes, and return that. ``advice`` ends the message of a failure."""
-        lines = []
-        with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, cwd=self._project,
-                              env={**environment(self._project), **(variables or {})}) as process:
-            for line in process.stdout or ():
-                lines.append(line)
-                self._show(f"  | {line.rstrip()}")
-        if process.returncode != 0:
-            self._playbook_output += (re.sub("\x1b\\[[0-9;]*m", "", line.rstrip()) for line in lines)
-            raise ScenarioError(f"the playbook {argv[-1]} has failed. Its output is above{advice}")
-        return "".join(lines)
+def _nodes_of(base: BaseCheckout) -> dict[str, EarlierNode]:
+    export = Export(load_cluster(base.settings.cluster))
+    hosts = json.loads(base.as_in_head(json.dumps(base.read_hosts(), ensure_ascii=False)))
+    nodes = find_nodes(export, {name: host["variables"] for name, host in hosts.items()}, Settings())
+    return {node.name: EarlierNode.of(export, node) for node in nodes}
 
 
-def _layout(plan: Plan) -> list[Any]:
-    """Return what the containers are created from."""
-    return [[node.name for node in plan.nodes], plan.network]
+def _flush_message(missing: Mapping[str, Sequence[str]], output: str) -> str:
+    """``missing``: the rules by host. ``output``: that of the playbook, which tells whom to suspect."""
+    handlers = re.findall(r"(?m)^RUNNING HANDLER \[(.*)\]", output.rpartition("TASK [metal.nodenet.")[2])
+    suspects = f" These handlers ran afterwards: {first_names(handlers)}." if handlers else ""
+    return (f"the playbook has flushed rules after metal.nodenet wrote them, on {first_names(list(missing))}. Missing: "
+            f"{first_names(next(iter(missing.values())), 2)}.{suspects} Connections fail until the rules are restored. "
+            "Run the firewall first, then meta: flush_handlers, and metal.nodenet last")
 
 
 def _digest(plan: Plan) -> str:
     """Return a text that changes with the containers, and with the variables that converge applies to them."""
     # The traits have parts of files, which the playbook itself can write.
-    content = [_layout(plan), {node.host: {**node.variables, TRAITS: None} for node in plan.nodes}]
+    content = [plan.network, {node.host: {**node.variables, TRAITS: None} for node in plan.nodes}]
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()

@@ -38,7 +38,7 @@ def files() -> list[str]:
 @pytest.fixture
 def origin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A repository with three commits. The last one touches the diagnosis, and the one before it the writer."""
-    monkeypatch.delenv("NODENET_BASE", raising=False)
+    monkeypatch.delenv("NODENET_SINCE", raising=False)
     _git(tmp_path, "init", "-b", "main", "origin")
     for path in ("README.md", _WRITE, _DIAGNOSE):
         _commit(tmp_path / "origin", path)
@@ -86,13 +86,13 @@ def test_the_change_of_a_branch_is_what_it_has_added(origin) -> None:
 
 
 def test_a_variable_selects_the_base(origin, monkeypatch) -> None:
-    monkeypatch.setenv("NODENET_BASE", "HEAD~2")
+    monkeypatch.setenv("NODENET_SINCE", "HEAD~2")
     assert changed_files(origin) == [_DIAGNOSE, _WRITE]
 
 
 def test_without_a_base_the_change_is_unknown(origin, monkeypatch) -> None:
     assert changed_files(_clone(origin, "--depth=1")) is None
-    monkeypatch.setenv("NODENET_BASE", "missing")
+    monkeypatch.setenv("NODENET_SINCE", "missing")
     assert changed_files(origin) is None
 
 

@@ -20,6 +20,7 @@ from typing import Any
 
 #: Default gateway of the pods. As with Calico, the node answers ARP requests for it but does not have this address.
 POD_GATEWAY, POD_GATEWAY_V6 = "169.254.1.1", "fe80::1"
+POD_MAC = "02:00:00:00:00:01"
 #: Prefix of the interfaces of pods on the node, as with Calico.
 POD_INTERFACE_PREFIX = "cali"
 #: Scripts in this directory that are copied to the containers, and their destination.
@@ -119,7 +120,7 @@ def create_pods(host: Host) -> None:
 
 def create_pod(host: Host, name: str, link: str, pod_addresses: list[str]) -> None:
     host.inside("ip", "netns", "add", name)
-    host.inside("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", name)
+    host.inside("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "address", POD_MAC, "netns", name)
     host.ip("link", "set", link, "up")
     host.ip("address", "add", POD_GATEWAY_V6 + "/64", "dev", link, "nodad")
     host.sysctl({f"net/ipv4/conf/{link}/proxy_arp": 1, f"net/ipv4/neigh/{link}/proxy_delay": 0})
@@ -130,18 +131,22 @@ def create_pod(host: Host, name: str, link: str, pod_addresses: list[str]) -> No
         if addresses:
             in_pod += [f"address add {address}{suffix} dev eth0" for address in addresses]
             in_pod.append(f"route add default via {gateway} dev eth0")
-            on_host.append(f"route replace {addresses[0]} dev {link}")
-            # The kernel limits the neighbours of all namespaces together, so one serves for all addresses.
-            on_host += [f"route replace {address} via {addresses[0]} dev {link}" for address in addresses[1:]]
+            on_host += [f"route replace {address} dev {link}" for address in addresses]
+            # The kernel limits the neighbours of all namespaces together, but does not count permanent ones.
+            on_host += [f"neigh replace {address} lladdr {POD_MAC} dev {link} nud permanent" for address in addresses]
     host.inside("ip", "-n", name, "-batch", "-", text="\n".join(in_pod) + "\n")
     host.inside("ip", "-batch", "-", text="\n".join(on_host) + "\n")
 
 
+def server_places(host: Host) -> list[tuple[str, list[str], dict[str, Any]]]:
+    """Return the name of each server, the command that enters its namespace, and its description."""
+    pods = [(name, ["ip", "netns", "exec", name], pod) for name, pod in host.pods.items()]
+    return [(host.name, [], host.description), *pods] if host.description.get("has_server", True) else pods
+
+
 def start_servers(host: Host) -> None:
     """Start packets.py in the container and in each of its pods."""
-    places = [(host.name, [], host.description), *((name, ["ip", "netns", "exec", name], pod)
-                                                   for name, pod in host.pods.items())]
-    for name, prefix, description in places:
+    for name, prefix, description in server_places(host):
         if not listens(host, prefix):
             arguments = ["stand-in", *map(str, description["ports"])] if "ports" in description else ["serve", name]
             run("podman", "exec", "--detach", host.container, *prefix, f"{SCRIPT_DIRECTORY}/packets.py", *arguments)
@@ -154,10 +159,10 @@ def listens(host: Host, prefix: list[str]) -> bool:
 
 def wait_for_servers(host: Host, seconds: float = 120) -> None:
     end = time.monotonic() + seconds
-    for prefix in ([], *(["ip", "netns", "exec", pod] for pod in host.pods)):
+    for name, prefix, _description in server_places(host):
         while not listens(host, prefix):
             if time.monotonic() > end:
-                sys.exit(f"{host.name}: the server {' '.join(prefix)} does not listen after {seconds} s")
+                sys.exit(f"{host.name}: the server {name} does not listen after {seconds} s")
             time.sleep(0.05)
 
 

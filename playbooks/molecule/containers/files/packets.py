@@ -3,11 +3,13 @@
 
     packets.py serve NAME
     packets.py stand-in [PORT...]
+    packets.py stand-in-at "PROTOCOL ADDRESS PORT"...
     packets.py check < CHECKS.json
     packets.py results < CHECKS.json
 
 The server replies over TCP and UDP, IPv4 and IPv6, on port 8080. A stand-in for endpoints also listens on the given
-ports, and its name is "ADDRESS PORT" of the request's destination. CHECKS is a list of dictionaries:
+ports, and its name is "ADDRESS PORT" of the request's destination. "stand-in-at" listens only where it is told, in the
+background, and prints each place that another program has. CHECKS is a list of dictionaries:
 
     name                description of the check
     from                HOST, or HOST/POD if the client runs in the network namespace POD
@@ -16,6 +18,7 @@ ports, and its name is "ADDRESS PORT" of the request's destination. CHECKS is a 
     source              source address of the client (selected by the kernel)
     source_port         source port of the client (any). With UDP, the flow of an earlier check continues
     timeout             seconds to wait for a reply (2; 1 if none is expected)
+    handshake           true: a TCP connection counts as a reply of the expected servers, whoever accepts it
 
 and the expected result:
 
@@ -26,7 +29,8 @@ and the expected result:
       client_addresses  the client addresses that the servers see, all of them and no others
       client_ports      [LOWEST, HIGHEST]: the range of the client ports that the servers see
       masqueraded       whether the servers see another address than "source"
-    no_reply_from       names of servers, none of which replies. Any error is right
+    no_reply_from       names of servers, none of which replies. Without names, nothing may reply. The packet must not
+                        loop, and any other error is right
     refused             true: all connections are refused, by a closed port or a REJECT rule
     rejected            true: like refused, or a firewall replies that the destination is prohibited
     dropped             true: no reply and no ICMP error
@@ -44,6 +48,7 @@ import ctypes
 import errno
 import itertools
 import json
+import os
 import random
 import socket
 import socketserver
@@ -107,8 +112,8 @@ class TcpServer(socketserver.ThreadingTCPServer):
         super().server_bind()
 
 
-def serve(name: str | None, ports: list[int]) -> None:
-    """Reply on all ports. Without a name, the server calls itself after the destination of each request."""
+def open_server(name: str | None, protocol: str, address: str, port: int) -> socketserver.BaseServer:
+    """Bind a server. Without a name, the server calls itself after the destination of each request."""
 
     def plain(address: str) -> str:
         return address[len("::ffff:"):] if "." in address else address
@@ -128,11 +133,37 @@ def serve(name: str | None, ports: list[int]) -> None:
             self.server.socket.sendmsg([reply(self.client_address, address, self.server.server_address[1])],
                                        source, 0, self.client_address)
 
-    # network.py waits for the TCP port 8080, so it opens last.
-    for port in [*set(ports) - {PORT}, PORT]:
-        for server in (UdpServer(("::", port), Udp), TcpServer(("::", port), Tcp)):
-            threading.Thread(target=server.serve_forever, args=(None,), daemon=True).start()
+    place = (address if ":" in address else f"::ffff:{address}", port)
+    return UdpServer(place, Udp) if protocol == "udp" else TcpServer(place, Tcp)
+
+
+def run_servers(servers: list[socketserver.BaseServer]) -> None:
+    for server in servers:
+        threading.Thread(target=server.serve_forever, args=(None,), daemon=True).start()
     threading.Event().wait()
+
+
+def serve(name: str | None, ports: list[int]) -> None:
+    # network.py waits for the TCP port 8080, so it opens last.
+    run_servers([open_server(name, protocol, "::", port) for port in [*set(ports) - {PORT}, PORT]
+                 for protocol in ("udp", "tcp")])
+
+
+def serve_at(places: list[str]) -> None:
+    servers = []
+    for place in places:
+        protocol, address, port = place.split()
+        try:
+            servers.append(open_server(None, protocol, address, int(port)))
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
+            print(place, flush=True)
+    if os.fork() == 0:
+        os.setsid()
+        for number in range(3):
+            os.dup2(os.open(os.devnull, os.O_RDWR), number)
+        run_servers(servers)
 
 
 # ---- client ----
@@ -170,10 +201,14 @@ def send_request(check: Check) -> dict[str, Any] | str:
         try:
             bind(client, check)
             client.connect((address, int(port)))
+            if check.get("handshake"):
+                return {"server": "connected", "address": "unknown", "port": 0}
             if kind == socket.SOCK_DGRAM:
                 client.send(b"request")
             reply: dict[str, Any] = json.loads(client.recv(2048))
             return reply
+        except ValueError:
+            return {"server": "another program", "address": "unknown", "port": 0}
         except ConnectionRefusedError:
             return "refused"
         except OSError as error:
@@ -221,9 +256,10 @@ def send_requests(check: Check) -> Result:
 
 def is_expected(check: Check, result: Result) -> bool:
     if "replies_from" in check:
-        return not result.errors and are_expected_replies(check, result) and has_expected_source(check, result)
+        return not result.errors and (check.get("handshake", False)
+                                      or (are_expected_replies(check, result) and has_expected_source(check, result)))
     if "no_reply_from" in check:
-        return result.servers.keys().isdisjoint(check["no_reply_from"])
+        return EXPIRED not in result.errors and not has_forbidden_reply(check, result)
     if result.servers:
         return False
     errors = set(result.errors)
@@ -238,6 +274,12 @@ def is_expected(check: Check, result: Result) -> bool:
     if check.get("rejected"):
         return errors in ({"refused"}, {PROHIBITED})
     return bool(check["no_reply"]) and "refused" not in errors
+
+
+def has_forbidden_reply(check: Check, result: Result) -> bool:
+    if check.get("handshake") or not check["no_reply_from"]:
+        return bool(result.servers)
+    return not result.servers.keys().isdisjoint(check["no_reply_from"])
 
 
 def are_expected_replies(check: Check, result: Result) -> bool:
@@ -314,6 +356,8 @@ def main() -> None:
         serve(sys.argv[2], [])
     elif sys.argv[1:2] == ["stand-in"]:
         serve(None, [int(port) for port in sys.argv[2:]])
+    elif sys.argv[1:2] == ["stand-in-at"]:
+        serve_at(sys.argv[2:])
     elif sys.argv[1:] == ["results"]:
         checks = json.load(sys.stdin)
         results = zip(checks, send_all(checks))

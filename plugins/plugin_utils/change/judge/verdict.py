@@ -148,11 +148,16 @@ class Verdict:
 
         A pin limits each name to the losses of its plan, so the names need no codes.
         """
+        names = self.accepting_names(is_bare=is_pinned)
+        return accept_option(names) if names else ""
+
+    def accepting_names(self, is_bare: bool) -> list[str]:
+        """Return the names in these arguments. ``is_bare``: without the codes, where a subject is enough."""
         if not any(harm.subject and harm.is_shown for harm in self.refused):
-            return ""
-        subjects = {harm.subject for harm in self.harms} if is_pinned else set()
+            return []
+        subjects = {harm.subject for harm in self.harms} if is_bare else set()
         bare = {name: name.partition("@")[0] for name in self.exact_names}
-        return accept_option(subject if subject in subjects else name for name, subject in bare.items())
+        return [subject if subject in subjects else name for name, subject in bare.items()]
 
     def harms_of(self, subjects: Iterable[str], hosts: Collection[str]) -> list[Harm]:
         """Return the harms of some subjects that concern some of the hosts."""

@@ -33,6 +33,7 @@ from ..judge.verdict import Verdict, judge
 from ..pin.module_changes import change_keys, stored_review
 from ..records.host_changes import HostChanges, Pins
 from .causes import HostEdits
+from .containers import ContainerReview, container_review
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry
 from .expectations import CheckedExpectation, checked_expectations
@@ -75,6 +76,7 @@ class Fleet:
     #: The number of hosts that ``--limit`` has left out.
     beyond_limit: int = 0
     expectations: list[CheckedExpectation] = field(default_factory=list)
+    containers: ContainerReview | None = field(default_factory=container_review)
 
     @property
     def shown_warnings(self) -> dict[str, list[str]]:
@@ -135,14 +137,21 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     fleet.groups = sort_groups(groups.values())
     _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks)
-    fleet.expectations = checked_expectations(fleet.verdict, has_all_hosts and not fleet.failed)
-    of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
-    fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
+    _add_expectations(fleet, has_all_hosts)
     return fleet
 
 
+def _add_expectations(fleet: Fleet, has_all_hosts: bool) -> None:
+    if fleet.containers and not fleet.containers.has_all_hosts:
+        has_all_hosts = False
+    fleet.expectations = checked_expectations(fleet.verdict, has_all_hosts and not fleet.failed)
+    of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
+    fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
+
+
 def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Remarks | None) -> None:
-    verdict = fleet.verdict = judge(evidence, list(fleet.failed), remarks)
+    verdict = fleet.verdict = judge(evidence, list(fleet.failed), remarks,
+                                    fleet.containers.moved_away if fleet.containers else ())
     fleet.losses = {host: keys for host in fleet.losses
                     if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
 

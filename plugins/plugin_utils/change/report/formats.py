@@ -126,7 +126,9 @@ def _about_hosts(fleet: Fleet, preview: ManifestReport | None) -> Iterator[str]:
     if fleet.expectations:
         yield count_expectations(fleet.expectations)
     yield format_summary(fleet, preview, fleet.equal_rules)
-    if fleet.beyond_limit:
+    if fleet.containers:
+        yield from fleet.containers.notes
+    elif fleet.beyond_limit:
         yield f"Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
 
 
@@ -210,7 +212,7 @@ def group_data(fleet: Fleet) -> list[dict[str, Any]]:
 
 
 def _heading(fleet: Fleet, preview: ManifestReport | None) -> list[str]:
-    lines = ["# Preview" if preview else "# Plan", "", f"{format_hosts(fleet, preview)}.", "",
+    lines = ["# Preview" if preview else "# Plan", "", f"{as_text(format_hosts(fleet, preview))}.", "",
              f"**{format_headline(fleet, preview)}.**", ""]
     refused = preview.refused if preview else []
     for text in refused[:_MAX_LINES]:

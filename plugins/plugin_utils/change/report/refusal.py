@@ -21,6 +21,7 @@ from ...common.report.values import first_of
 from ...common.written import written_so_far
 from ..judge.verdict import Harm, Risk, Ruling, Verdict
 from ..pin.plan_file import PLAN_AGAIN
+from .containers import container_review
 from .entries import Entry
 
 
@@ -102,7 +103,10 @@ def advice(verdict: Verdict, pin: str = "") -> list[str]:
     sentences = []
     if unshown := first_of(harm.subject for harm in verdict.refused if not harm.is_shown):
         sentences.append(f"The plan did not show these losses of {unshown}, so only a new plan can accept them")
-    if option := verdict.accept_option(bool(pin)):
+    # Exact names would be those of the containers, and the job plan reads the same commits for the real nodes.
+    if container_review() and (names := verdict.accepting_names(is_bare=True)):
+        sentences.append(f"If this is intended, end a commit message with this line: Accept-Loss: {', '.join(names)}")
+    elif option := verdict.accept_option(bool(pin)):
         sentences.append(f"If this is intended, accept it with: {option} {pin}".rstrip())
     return sentences
 

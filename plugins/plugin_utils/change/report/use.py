@@ -14,6 +14,7 @@ from ....module_utils.trace.compare.effects import OF_SOURCES
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from .causes import CausedChange, HostEdits
+from .containers import container_review
 from .entries import ADDED, Entry, EntryKind, LossUse, counted_as
 
 _MAX_NAMES = 3
@@ -22,9 +23,9 @@ _Paths = Sequence[tuple[CausedChange, UsedPath]]
 
 
 def with_use(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
-    """Return an entry with the use of its lost connections. A preview and a task of the user count none."""
+    """Return an entry with the use of its lost connections. Previews, containers and tasks of users count none."""
     counting = {row.host: use for row in entry.lost_rows if (use := hosts[row.host].use)}
-    if not counting:
+    if not counting or container_review():
         return entry
     paths = list(_each_once(_paths_of(entry, counting)))
     unknown = _unknown_uses(entry, hosts, counting)
@@ -53,11 +54,11 @@ def with_new_sources(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
         return entry
     rows, all_receivers, sources = zip(*seen, strict=True)
     use = with_use(entry._replace(lost_rows=rows), hosts).use
-    if not use or (entry.is_own_range and not use.connections):
+    if entry.is_own_range and not (use and use.connections):
         return entry
     who = THE_OUTSIDE if THE_OUTSIDE in all_receivers else first_of(sorted(all_receivers))
-    return entry._replace(warnings=[*entry.warnings, f"{who} will see {first_of(sorted(sources))} as the source, which "
-                                                     f"needs a route back and may meet a firewall; {use.text}"])
+    text = f"{who} will see {first_of(sorted(sources))} as the source, which needs a route back and may meet a firewall"
+    return entry._replace(warnings=[*entry.warnings, f"{text}; {use.text}" if use else text])
 
 
 def _paths_of(entry: Entry, counting: Mapping[str, FoundUse]) -> _Paths:

@@ -23,6 +23,7 @@ from ..pin.plan_file import write_plan
 from ..pin.window_settings import HAS_SETTINGS
 from ..records.host_changes import HostChanges
 from ..records.store import OF_PLAN, read_record
+from . import containers
 from .fleet import Fleet, judge_fleet, read_fleet
 from .formats import (
     change_data,
@@ -57,7 +58,7 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
     report = report_fleet(fleet, arguments, dest)
-    if HAS_SETTINGS in snapshot and dest and not fleet.unwritable:
+    if HAS_SETTINGS in snapshot and dest and not (fleet.unwritable or fleet.containers):
         show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
                        "nodenet_plan"))
     return report
@@ -77,7 +78,8 @@ def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
     fail_on = plan_fails_on(arguments["fail_on"])
     paths = {}
     if dest:
-        paths = _write_plan(fleet, dest, PLAN_REPORT, arguments["snapshot"], arguments["window"], preview)
+        name, window = (containers.NAME, {}) if fleet.containers else (PLAN_REPORT, arguments["window"])
+        paths = _write_plan(fleet, dest, name, arguments["snapshot"], window, preview)
         cases = plan_cases(fleet, fail_on, bool(preview))
         paths.update(write_junit(dest, PLAN_REPORT, preview.cases(cases) if preview else cases,
                                  _about_plan(fleet, arguments["snapshot"], preview)))
@@ -104,7 +106,7 @@ def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]
 
 
 def _pin(fleet: Fleet, paths: Mapping[str, str]) -> str:
-    is_writable = fleet.changed_hosts and not (fleet.failed or fleet.unwritable)
+    is_writable = fleet.changed_hosts and not (fleet.failed or fleet.unwritable or fleet.containers)
     return pin_option(paths["plan_json"]) if paths and is_writable else ""
 
 

@@ -1,0 +1,86 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a user's Molecule scenario asks about the rules of a container. The answer is JSON.
+
+``flushed`` lists what is missing of the rules that the modules have written last. ``trace`` reads connections as
+``[SOURCE, PROTOCOL, ADDRESS, PORT]``, and returns the ends of each.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache, partial
+from typing import Any, NamedTuple
+
+from ..agent.healing.markers import MarkerCheck, find_markers
+from ..agent.last_applied import MODULE_ORDER
+from ..agent.last_input import recorded_params
+from ..expectations.reasons import Reasons
+from ..kube_proxy.all_rules import read_all_rules
+from ..netfilter.rules.addresses import family_of
+from ..node_state.from_kernel import KernelState
+from ..state_dir import DEFAULT_PATH, StateDir
+from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.packets import NEW, Branch, Packets
+from ..trace.model.ranges import ANY, only, single
+from ..trace.model.rules import UNKNOWN
+from ..trace.model.values import network_ranges, protocol_number
+from .last_rules import check_again
+from .rule_modules import definition_of
+
+#: Seconds for all traces. Later connections get no ends.
+_TIME_LIMIT = 60
+_CLIENT_PORT = 40000
+
+
+class TracedEnd(NamedTuple):
+    """What a node does with a part of the connections to one destination."""
+
+    #: What stops them; empty if they pass.
+    stop: str
+    source: str
+    address: str
+    port: int
+    #: Why they have that source.
+    masquerading: str
+
+
+def flushed() -> list[str]:
+    """Return the missing marker rules. That also works on a node that stores no configuration."""
+    missing, check = [], MarkerCheck()
+    for name in MODULE_ORDER:
+        if params := recorded_params(name):
+            result, _context = check_again(definition_of(name), {**params, "exclusive": True}, StateDir(DEFAULT_PATH))
+            missing += check.missing(find_markers(result), name) if result.changed else []
+    return missing
+
+
+def traces(connections: Iterable[Sequence[Any]]) -> Iterator[list[TracedEnd]]:
+    """Yield the ends of each connection, as far as they are known. An empty source stands for the node."""
+    rules_of = lru_cache(partial(read_all_rules, KernelState(read_only=True)))
+    end = time.monotonic() + _TIME_LIMIT
+    for source, protocol, address, port in connections:
+        rules, destination = rules_of(str(family_of(address)))[0], network_ranges(address)
+        packets, from_node = with_interfaces(rules, Packets(
+            source=network_ranges(source) if source else sender(rules, destination), destination=destination,
+            protocol=single(protocol_number(protocol)), source_port=single(_CLIENT_PORT),
+            destination_port=single(int(port)), in_interface=ANY, out_interface=ANY, state=NEW))
+        exchanges = connect(rules, Branch(packets), from_node) if time.monotonic() < end else []
+        yield [_end_of(rules, exchange) for exchange in exchanges if exchange.last.verdict != UNKNOWN]
+
+
+def _end_of(rules: RuleSet, exchange: Exchange) -> TracedEnd:
+    packets, reasons = exchange.request.branch.packets, Reasons(rules)
+    source = packets.source if only(packets.source) is not None else sender(rules, packets.destination)
+    return TracedEnd("" if exchange.works else reasons.of_stop(exchange), rules.address_text(source[0]),
+                     rules.address_text(packets.destination[0]), packets.destination_port[0],
+                     reasons.of_source(exchange))
+
+
+if __name__ == "__main__":
+    json.dump(flushed() if sys.argv[1] == "flushed" else list(traces(json.load(sys.stdin))), sys.stdout)

@@ -1,0 +1,95 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs commands and playbooks for one state of the user's repository: the working tree, or a copy of the base."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment
+from .settings import ScenarioError, Settings, read_settings
+from .variables import InventoryHost
+
+#: Seconds for a command that is no playbook of the user.
+_TIME_LIMIT = 1200
+_COLOURS = re.compile("\x1b\\[[0-9;]*m")
+
+
+class PlaybookFailed(ScenarioError):
+    """A playbook has failed. ``lines``: its output."""
+
+    lines: Sequence[str] = ()
+
+
+class Checkout:
+    """A directory with inventory, export and playbook. Methods raise ``ScenarioError``."""
+
+    def __init__(self, project: Path, settings_file: Path, work: Path, show: Callable[[str], None]) -> None:
+        """``work``: a directory for its temporary files. ``show`` prints a line."""
+        self.project, self.settings_file, self.work, self.show = project, settings_file, work, show
+
+    @cached_property
+    def settings(self) -> Settings:
+        """The settings, with paths in this directory."""
+        return read_settings(self.settings_file, self.project)
+
+    @cached_property
+    def search_paths(self) -> dict[str, str]:
+        """The variables of the environment with which Ansible finds its roles and plugins."""
+        try:
+            return repository_environment(self.project, self.settings)
+        except ValueError as error:
+            raise ScenarioError(str(error)) from None
+
+    def read_hosts(self) -> dict[str, InventoryHost]:
+        """Return the variables of each host, as Ansible evaluates them."""
+        path = self.work / "host_variables.json"
+        self.run(isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self.settings, self.work, {},
+                                   {"variables_file": str(path), "molecule_playbook": self.settings.playbook}),
+                 "cannot read the inventory or the playbook. They are read without network access",
+                 variables=self.search_paths)
+        hosts: dict[str, InventoryHost] = read_json(path)
+        path.unlink()
+        return hosts
+
+    def run(self, argv: Sequence[str], problem: str = "", stdin: str = "",
+            variables: Mapping[str, str] | None = None) -> str:
+        """Run a command, and return its output. ``problem`` begins the message of a failure."""
+        try:
+            done = subprocess.run(argv, input=stdin, capture_output=True, text=True, errors="surrogateescape",
+                                  check=False, cwd=self.project, timeout=_TIME_LIMIT,
+                                  env={**environment(self.project), **(variables or {})})
+        except FileNotFoundError:
+            raise ScenarioError(f"the scenario needs the command {argv[0]}. Install it") from None
+        except subprocess.TimeoutExpired:
+            raise ScenarioError(f"{' '.join(argv)} has not ended within {_TIME_LIMIT} seconds") from None
+        if done.returncode != 0:
+            raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
+        return done.stdout
+
+    def run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, advice: str = "") -> str:
+        """Run a playbook, print its output as it comes, and return that. ``advice`` ends the message of a failure."""
+        lines = []
+        with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, cwd=self.project,
+                              env={**environment(self.project), **(variables or {})}) as process:
+            for line in process.stdout or ():
+                lines.append(_COLOURS.sub("", line.rstrip()))
+                self.show(f"  | {line.rstrip()}")
+        if process.returncode != 0:
+            error = PlaybookFailed(f"the playbook {argv[-1]} has failed. Its output is above{advice}")
+            error.lines = lines
+            raise error
+        return "\n".join(lines)
+
+
+def read_json(path: Path) -> Any:
+    """Return what an earlier step has written, or None."""
+    return json.loads(path.read_text(encoding="utf-8")) if path.exists() else None

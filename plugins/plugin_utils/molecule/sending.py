@@ -1,0 +1,78 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Sends the packets of all checks."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
+from itertools import product
+
+from ...module_utils.messages import first_names
+from .checks import Check
+from .containers import CLIENT_TABLE, Containers
+from .network import GATEWAY, NODE_END, port_of
+from .plan import Plan
+from .settings import ScenarioError
+
+#: Checks that a container runs at the same time, each in a thread.
+_BATCH = 100
+_STOP_SERVERS = ("timeout", "20", "sh", "-c", "while pkill -f 'packets.py [s]tand-in-at'; do sleep 0.05; done")
+
+
+def send_checks(plan: Plan, containers: Containers) -> list[tuple[Check, str]]:
+    """Test one node after the other. Return the checks that fail, each with what has happened."""
+    failed: list[tuple[Check, str]] = []
+    with ExitStack() as cleanup:
+        _adapt_to_programs(plan, _start_servers(plan, containers, cleanup))
+        for position, node in enumerate(plan.nodes):
+            # An earlier run must not decide where a packet goes.
+            for name in (node.name, GATEWAY):
+                containers.run(name, "conntrack", "--flush")
+            # The client outside sends everything to this node, and packets that the node returns go back to it.
+            containers.run(GATEWAY, "ip", "-batch", "-", stdin="".join(
+                f"route replace default via {address} dev {port_of(position)} table {table}\n"
+                for address in NODE_END.values() for table in (CLIENT_TABLE, "main")))
+            for sender in (node.name, GATEWAY):
+                failed += _send(containers, sender, [check for check in plan.checks.all
+                                                     if (check.host, check.sender) == (node.host, sender)])
+    return failed
+
+
+def _start_servers(plan: Plan, containers: Containers, cleanup: ExitStack) -> set[str]:
+    """Start the stand-ins on the host network. Return ``PROTOCOL ADDRESS PORT`` where another program listens."""
+    in_use: set[str] = set()
+    for node in plan.nodes:
+        if places := [f"{protocol} {address} {port}" for protocol, address, port
+                      in product(("tcp", "udp"), node.addresses, plan.network[node.name]["ports"])]:
+            containers.run(node.name, *_STOP_SERVERS)
+            cleanup.callback(containers.run, node.name, *_STOP_SERVERS)
+            in_use.update(containers.run(node.name, "packets.py", "stand-in-at", *places).splitlines())
+    return in_use
+
+
+def _adapt_to_programs(plan: Plan, in_use: set[str]) -> None:
+    """A program such as sshd accepts a connection, but does not say whom it has seen."""
+    for check in list(plan.checks.all):
+        protocol = check.request["to"].split()[0]
+        if in_use.isdisjoint(f"{protocol} {server}" for server in check.servers):
+            continue
+        if protocol == "tcp":
+            check.request["handshake"] = True
+            plan.checks.left_out["all but the TCP handshake, where a program of the container listens"].add(
+                check.subject)
+        else:
+            plan.checks.all.remove(check)
+            plan.checks.left_out["UDP ports on which a program of the container listens"].add(check.subject)
+    if not plan.checks.all:
+        raise ScenarioError(f"there is nothing to test, because programs listen on {first_names(sorted(in_use))}")
+
+
+def _send(containers: Containers, sender: str, checks: Sequence[Check]) -> Iterator[tuple[Check, str]]:
+    for start in range(0, len(checks), _BATCH):
+        batch = checks[start:start + _BATCH]
+        requests = json.dumps([check.request for check in batch])
+        results = json.loads(containers.run(sender, "packets.py", "results", stdin=requests))
+        yield from ((check, result) for check, (ok, result) in zip(batch, results, strict=True) if not ok)

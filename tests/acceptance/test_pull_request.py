@@ -1,0 +1,136 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The generated job reviews a pull request on containers, in a clone such as CI makes."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+from xml.etree import ElementTree
+
+import pytest
+from support.harness.ci_jobs import Job, commit, git
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
+from support.samples.user_repository import TOP, write_files
+
+pytestmark = pytest.mark.timeout(1500)
+FLOATING = "198.51.100.10"
+VARIABLES = {
+    "node_refuse": ["losses"], "node_persistence": False, "node_families": ["ipv4"], "node_calico_nat": True,
+    "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}, "calico_nat_floating_ip_mappings": [],
+    "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}], "calico_nat_host_ips": False,
+    "calico_nat_service_loop_block": False,
+    "node_expect": [{"from": "pods", "to": "default/web"}, {"from": "outside", "to": f"{FLOATING}:25"}]}
+SETTINGS = {"inventory": "inventory.yml", "cluster": "cluster.yml", "playbook": "site.yml"}
+#: Like many roles, it fails in check mode on a new host.
+FIREWALL = {
+    "wall/meta/main.yml": {"dependencies": []},
+    "wall/tasks/main.yml": [{"copy": {"content": "iptables -t nat -F", "dest": "/etc/wall"}, "notify": "reload"},
+                            {"slurp": {"src": "/etc/wall"}}],
+    "wall/handlers/main.yml": [{"name": "reload", "command": "sh /etc/wall"}]}
+PLAY = {"hosts": "nodes", "gather_facts": False}
+SITE = [{**PLAY, "roles": ["example.wall"]}, {**PLAY, "roles": ["metal.nodenet.node"]}]
+
+
+def cluster(nodes=3, services=("web", "cart")):
+    items = [{**kubernetes_node(f"node{number}"), "spec": {"podCIDRs": [f"10.244.{number}.0/24"]},
+              "status": {"addresses": [{"type": "InternalIP", "address": f"192.0.2.1{number}"}]}}
+             for number in range(1, nodes + 1)]
+    for index, name in enumerate(services):
+        items += [service(name, clusterIP=f"10.96.0.3{index}", type="NodePort",
+                          ports=[{"name": "http", "port": 80, "nodePort": 30080 + index}]),
+                  endpoint_slice(*(endpoint(f"10.244.{at}.1{index}", node=f"node{at}") for at in (1, 2, 3)),
+                                 name=name, service_name=name)]
+    return {"cluster.yml": {"kind": "List", "items": items},
+            "inventory.yml": {"nodes": {"hosts": dict.fromkeys(f"node{number}" for number in range(1, nodes + 1))}}}
+
+
+def floating_ip_on(number):
+    mappings = [{"external": FLOATING, "internal": f"10.244.{number}.11"}]
+    return {f"host_vars/node{at}.yml": {"calico_nat_floating_ip_mappings": mappings} if at == number else {}
+            for at in (1, 2, 3)}
+
+
+@pytest.fixture(scope="module")
+def archives(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("archives")
+    write_files(folder, FIREWALL)
+    subprocess.run(["sh", "-ec", f"tar czf wall.tar.gz wall; ansible-galaxy collection build {TOP}"], cwd=folder,
+                   check=True, stdin=subprocess.DEVNULL, capture_output=True)
+    return folder
+
+
+class PullRequest:
+    """A repository whose branch main has the base."""
+
+    def __init__(self, folder, archives, ci, base):
+        self.origin, self.clone, self._ci = folder / "origin", folder / "clone", ci
+        write_files(self.origin, {
+            **cluster(), **floating_ip_on(1), "group_vars/all.yml": VARIABLES, "site.yml": SITE,
+            "molecule/nodenet/settings.yml": SETTINGS, **base,
+            "requirements.yml": {"roles": [{"name": "example.wall", "src": str(archives / "wall.tar.gz")}],
+                                 "collections": [{"name": str(next(archives.glob("metal-*"))), "type": "file"}]}})
+        subprocess.run(["ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init", f"-enodenet_ci={ci}"],
+                       cwd=self.origin, check=True, stdin=subprocess.DEVNULL, capture_output=True)
+        git(self.origin, "init", "--quiet", "--initial-branch=main")
+        commit(self.origin)
+        git(self.origin, "checkout", "--quiet", "-b", "change")
+
+    def push(self, files, message="Change the files", succeeds=True):
+        """Run the job for a new commit, and return review.md."""
+        write_files(self.origin, files)
+        git(self.origin, "add", "--all")
+        git(self.origin, "commit", "--quiet", "--allow-empty", f"--message={message}")
+        shutil.rmtree(self.clone, ignore_errors=True)
+        git(self.origin, "clone", "--quiet", ".", str(self.clone))
+        git(self.clone, "checkout", "--quiet", "--detach", "origin/main" if self._ci == "github" else "change")
+        git(self.clone, "merge", "--quiet", "--no-ff", "--no-edit", "change")
+        before, job = self._files(), Job(self.clone, self._ci, "molecule")
+        of_runner = {"github": {"GITHUB_BASE_REF": "main"},
+                     "gitlab": {"CI_DEFAULT_BRANCH": "main", "CI_COMMIT_BRANCH": "change"}}
+        self.output = job.run(succeeds, **of_runner[self._ci])
+        junit, page, review = job.artifacts()
+        assert {path for path, _content in self._files() ^ before} == {junit, page, review}
+        assert self._ci != "github" or job.summary.read_text() == review.read_text()
+        self.case = ElementTree.parse(junit).find(".//testcase[@name='review of the change']")
+        for text in (page.read_text(), review.read_text()):
+            assert "containers" in text and not re.search("nodenet_plan|recent connections|in use|the use on", text)
+        return review.read_text()
+
+    def _files(self):
+        return {(path, path.read_bytes()) for path in self.clone.rglob("*") if path.is_file()}
+
+
+@pytest.mark.parametrize(("ci", "playbook"), [("github", "site.yml"), ("gitlab", None)])
+def test_losses_fail_until_a_commit_accepts_them(tmp_path, archives, ci, playbook):
+    request = PullRequest(tmp_path, archives, ci,
+                          {"molecule/nodenet/settings.yml": {**SETTINGS, "playbook": playbook, "max_hosts": 1}})
+    review = request.push({**cluster(services=["web"]), "group_vars/all.yml": {
+        **VARIABLES, "kube_nat_localhost_nodeports": False}}, succeeds=False)
+    assert re.search("LOSS.*default/cart", review) and re.search("LOSS.*localhost.?_nodeports", review)
+    shown = (TOP / "docs/guide/molecule.md").read_text().partition("```text\n")[2].partition("\n")[0]
+    assert shown and shown in request.output
+    assert "```diff" in review and "No container stands for node" in review and "UNMET" not in review
+    assert request.case.find("failure") is not None
+    assert "LOSS (accepted)" in request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0]}")
+    assert request.case.find("failure") is None
+
+
+def test_a_new_node_a_new_service_and_a_moved_floating_ip_pass(tmp_path, archives):
+    request = PullRequest(tmp_path, archives, "github", {})
+    review = request.push({**cluster(4, ["web", "cart", "shop"]), **floating_ip_on(3),
+                           "molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 3}})
+    assert not re.search("LOSS|UNMET|BREAK", review)
+    for text in ("node node4: first rules", "Service default/shop", f"floating IP {FLOATING}: node1 → node3"):
+        assert text in review
+
+
+def test_a_base_whose_firewall_flushes_the_rules_can_be_repaired(tmp_path, archives):
+    request = PullRequest(tmp_path, archives, "github", {
+        "site.yml": [{**PLAY, "roles": ["example.wall", "metal.nodenet.node"]}],
+        "molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}})
+    review = request.push({"site.yml": SITE})
+    assert "cannot converge" in review and "has flushed rules" in review and "example.wall : reload" in review
+    assert request.case.find("skipped") is not None and "Tested on node1" in request.output

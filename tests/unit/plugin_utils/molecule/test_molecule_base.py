@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The copy of a base revision, the hosts that a change gives a container, and how failures are shown."""
+
+from __future__ import annotations
+
+import runpy
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.base import BaseCheckout
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import FailureCause
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.earlier import EarlierNode
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import find_nodes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import failures, make_plan, summary
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
+from support.harness.ci_jobs import commit, git
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, running_pod, service
+from support.samples.user_repository import TOP, write_files
+
+HOSTS = {f"node{number}": {"node_calico_nat": True, "calico_nat_floating_ip_mappings": []} for number in range(1, 6)}
+ITEMS = [*({**kubernetes_node(host), "status": {"addresses": [{"type": "InternalIP", "address": f"192.0.2.{at}"}]}}
+           for at, host in enumerate(HOSTS, 1)),
+         service(), endpoint_slice(endpoint("10.244.1.5", node="node1"), endpoint("10.244.2.5", node="node2"))]
+
+
+def edited(host, **variables):
+    return {**HOSTS, host: {**HOSTS[host], **variables}}
+
+
+def plan_of(before, after, old_items=ITEMS, items=ITEMS, **settings):
+    export = Export(old_items)
+    earlier = {node.name: EarlierNode.of(export, node) for node in find_nodes(export, before, Settings())}
+    return make_plan(items, after, Settings(**settings), earlier)
+
+
+@pytest.mark.parametrize(("before", "after", "hosts"), [
+    (HOSTS, HOSTS, ["node1"]), (HOSTS, edited("node4", kube_nat_mode="nftables"), ["node4"]),
+    (edited("node4", kube_nat_mode="nftables"), HOSTS, ["node4"]),
+    (HOSTS, edited("node4", node_state="absent"), ["node1", "node4"]),
+    (dict(list(HOSTS.items())[:4]), HOSTS, ["node1", "node5"]), (HOSTS, dict(list(HOSTS.items())[:4]), ["node1"])])
+def test_a_changed_host_gets_a_container_first(before, after, hosts):
+    plan = plan_of(before, after, max_hosts=1)
+    assert [node.host for node in plan.nodes] == hosts
+    assert set(plan.hosts.same_as.values()) <= {"node1"}
+
+
+def test_a_named_pod_that_moves_changes_both_hosts():
+    mappings = [{"external": "198.51.100.10", "endpoint": "mail/smtp-0"}]
+    hosts = {host: {**own, "calico_nat_floating_ip_mappings": mappings} for host, own in HOSTS.items()}
+    exports = [[*ITEMS, running_pod("mail/smtp-0", f"node{at}", f"10.244.{at}.9")] for at in (3, 4)]
+    plan = plan_of(hosts, hosts, *exports, max_hosts=2)
+    assert [check.host for check in plan.checks.all if check.kind == "floating IP"] == ["node4"] * 2
+    assert not plan.moved_away and plan.places["10.244.3.9"][0] == "node3"
+    assert plan_of(hosts, hosts, *exports, max_hosts=1).moved_away == {"198.51.100.10": "node4"}
+    assert "node4" in [node.host for node in make_plan(exports[1], hosts, Settings()).nodes]
+    assert "no running pod mail/smtp-0" in make_plan(ITEMS, hosts, Settings()).checks.failed[0][1]
+
+
+def test_an_endpoint_on_the_host_network_is_tested_or_named():
+    items = [*ITEMS, endpoint_slice(endpoint("192.0.2.5", node="node5"), name="agent")]
+    hosts = {host: {TRAITS: {}} for host in HOSTS}
+    assert "node5" in [node.host for node in make_plan(items, hosts, Settings()).nodes]
+    assert "default/web on node5" in "".join(summary(make_plan(items, hosts, Settings(hosts=["node1"]))))
+
+
+def test_failures_with_one_cause_stand_once():
+    checks = make_plan(ITEMS, HOSTS, Settings()).checks.all
+    causes = {id(check): FailureCause("node2", "dropped by a rule") for check in checks[1:]}
+    text = "\n".join(failures([(check, "timed out 1") for check in checks], causes))
+    assert text.count("timed out") == 2 and text.count("on node2, dropped by a rule") == 1 and "2 more FAILED" in text
+
+
+@pytest.mark.parametrize(("servers", "error", "passes"), [
+    ([], ["timed out"], True), ([], ["refused"], True), ([], ["time to live expired"], False), (["any"], [], False)])
+def test_an_unused_address_must_neither_loop_nor_reply(servers, error, passes):
+    packets = runpy.run_path(str(TOP / "playbooks/molecule/containers/files/packets.py"))
+    result = packets["Result"](Counter(servers), set(), set(), Counter(error))
+    assert packets["is_expected"]({"no_reply_from": []}, result) == passes
+
+
+def test_the_copy_has_the_revision_and_leaves_the_repository_alone(tmp_path):
+    top = tmp_path / "my repository"
+    project = top / "ansible"
+    write_files(project, {"inventory.yml": "old", ".gitignore": "cluster.json\n", "cluster.json": "{}",
+                          ".gitattributes": "* export-ignore\n"})
+    git(top, "init", "--quiet")
+    commit(top)
+    git(top, "commit", "--quiet", "--allow-empty", "--message=Retire\n\nAccept-Loss: shop/web, {{ 1 }}")
+    write_files(project, {"inventory.yml": "new", "host_vars/node1.yml": "new", "settings.yml": {
+        "inventory": str(project / "inventory.yml"), "cluster": "cluster.json"}})
+    before = {path: path.stat().st_mtime_ns for path in top.rglob("*")}
+    head = Checkout(project, project / "settings.yml", tmp_path / "work", print)
+    base = BaseCheckout(head, "HEAD^")
+    base.copy()
+    assert Path(*base.settings.inventory).read_text() == "old" and not (base.project / "host_vars").exists()
+    assert base.unversioned() == ["cluster.json"] and base.accepted() == ["shop/web", "{{ 1 }}"]
+    assert {path: path.stat().st_mtime_ns for path in top.rglob("*")} == before
+    for revision in ("missing", "--all", "HEAD^..HEAD", "1" * 40):
+        with pytest.raises(ScenarioError, match="NODENET_BASE: .* is not a commit"):
+            BaseCheckout(head, revision)
