@@ -109,12 +109,12 @@ def test_losses_fail_until_a_commit_accepts_them(tmp_path, archives, ci, playboo
                           {"molecule/nodenet/settings.yml": {**SETTINGS, "playbook": playbook, "max_hosts": 1}})
     review = request.push({**cluster(services=["web"]), "group_vars/all.yml": {
         **VARIABLES, "kube_nat_localhost_nodeports": False}}, succeeds=False)
-    assert re.search("LOSS.*default/cart", review) and re.search("LOSS.*localhost.?_nodeports", review)
+    assert re.search("Loss:.*default/cart", review) and re.search("LOSS.*localhost_nodeports", request.output)
     shown = (TOP / "docs/guide/molecule.md").read_text().partition("```text\n")[2].partition("\n")[0]
     assert shown and shown in request.output
-    assert "```diff" in review and "No container stands for node" in review and "UNMET" not in review
+    assert "```diff" in review and "No container stands for node" in review and "UNMET" not in request.output
     assert request.case.find("failure") is not None
-    assert "LOSS (accepted)" in request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0]}")
+    assert "accepted" in request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0]}").lower()
     assert request.case.find("failure") is None
 
 
@@ -122,7 +122,7 @@ def test_a_new_node_a_new_service_and_a_moved_floating_ip_pass(tmp_path, archive
     request = PullRequest(tmp_path, archives, "github", {})
     review = request.push({**cluster(4, ["web", "cart", "shop"]), **floating_ip_on(3),
                            "molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 3}})
-    assert not re.search("LOSS|UNMET|BREAK", review)
+    assert not re.search("LOSS|UNMET|BREAK", request.output) and "has no losses.**" in review
     for text in ("node node4: first rules", "Service default/shop", f"floating IP {FLOATING}: node1 → node3"):
         assert text in review
 

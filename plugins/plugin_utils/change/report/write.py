@@ -87,7 +87,7 @@ def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
     entries = format_entries(fleet, arguments["details"])
     pin = "" if preview else _pin(fleet, paths)
     lines = [*(line for line, _is_red in entries), *format_preview(preview), "", *format_counts(fleet, preview),
-             *map(printable, advice(fleet.verdict, pin)), *page_line(paths)]
+             *map(printable, advice(fleet.verdict, pin)), *_page_line(fleet, paths)]
     failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on, bool(preview), pin))
     print_report(lines, red={line for line, is_red in entries if is_red})
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,
@@ -102,7 +102,12 @@ def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]
     """
     paths = _write_plan(fleet, folder, name, snapshot)
     write_junit(folder, name, plan_cases(fleet, ()), _about_plan(fleet, snapshot, None))
-    return page_line(paths), _pin(fleet, paths)
+    return _page_line(fleet, paths), _pin(fleet, paths)
+
+
+def _page_line(fleet: Fleet, paths: dict[str, str]) -> list[str]:
+    """A Molecule scenario names its own copy of the page."""
+    return [] if fleet.containers else page_line(paths)
 
 
 def _pin(fleet: Fleet, paths: Mapping[str, str]) -> str:
