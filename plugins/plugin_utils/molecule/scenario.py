@@ -125,10 +125,20 @@ class Scenario:
         command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
         output = checkout.run_playbook(command, checkout.search_paths, _HOW_TO_SKIP if settings.playbook else "")
         if settings.playbook and _OF_IDEMPOTENCE not in self._skip_tags:
-            missing = {host: texts for host, node in hosts.items() if (texts := containers.ask(node, "flushed"))}
-            if missing:
-                raise ScenarioError(_flush_message(missing, output))
+            self._refuse_flush(hosts, output)
         return output
+
+    def _refuse_flush(self, hosts: Mapping[str, str], output: str) -> None:
+        missing = {}
+        for host, node in hosts.items():
+            try:
+                if texts := self._containers.ask(node, "flushed"):
+                    missing[host] = texts
+            except ScenarioError as error:
+                # Nothing heals a container, so the steps idempotence and verify still fail after a flush.
+                self._show(f"WARNING: whether the playbook has flushed rules on {host} is unknown: {error}")
+        if missing:
+            raise ScenarioError(_flush_message(missing, output))
 
     def _review_change(self) -> None:
         """Give the containers the rules of the base, and review the working tree on them."""
