@@ -10,8 +10,10 @@ import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet
+from support.harness.follower import follower, write_options
 from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
 
 EXTERNAL, OLD, NEW = "198.51.100.10", "10.244.1.10", "10.244.1.11"
@@ -123,3 +125,25 @@ def test_the_review_of_a_drained_node(nft_node, tmp_path):
     text = fleet.role("node", "--check").ok().flat
     assert "the pod mail/smtp-0 has 10.244.2.10" in text and "1 not met" in text
     assert f"floating IP 198.51.100.11: pod hr/payroll ({NEW})" in text
+
+
+@pytest.mark.slow
+def test_runs_move_the_rule_until_the_follower_may_read_pods(run, nft_node, tmp_path):
+    agent = Agent(nft_node, tmp_path)
+    with cluster_api(nft_node, tmp_path / "pki") as api:
+        api.replace([POD])
+        api.errors["/api/v1/pods"] = 403
+        run([POD], remember=True)
+        write_options(agent, tmp_path / "pki")
+        with follower(agent) as program:
+            program.wait_for_log("403")
+            result = run([MOVED], remember=True)
+            assert result["pods"] == [NEW] and "nodenet-follow has outdated objects" in str(result["warnings"])
+            api.errors.clear()
+            program.wait(lambda: f"--to-destination {OLD}" in nft_node.save("ipv4"))
+            program.process.terminate()
+            program.process.wait()
+        assert run([MOVED], remember=True)["pods"] == [OLD]
+    nft_node.exec("nft", "flush", "ruleset")
+    agent.ok("restore")
+    assert f"--to-destination {OLD}" in nft_node.save("ipv4")
