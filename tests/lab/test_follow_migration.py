@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs the commands of docs/follow.md from kube-proxy to follow and back, while endpoints change and clients connect.
+"""Runs the commands of the README and of docs/follow.md to the follower and back, while clients connect.
 
 The lab has neither a kubelet nor systemd, so the test starts and stops the programs in their place.
 """
@@ -23,12 +23,15 @@ from support.harness.follower import ask
 from support.harness.node import Node
 from support.harness.playbooks import PlaybookRun
 from support.harness.waiting import wait_until
-from support.packets.traffic import ContinuousClient
+from support.packets.traffic import ContinuousClient, run_server
+from support.samples.builders import endpoint_slice, service
 
 pytestmark = pytest.mark.spoils_lab
 
 _PAGE = (readme.TOP / "docs/follow.md").read_text(encoding="utf-8")
 _FOLDER = "/var/lib/nodenet/follow"
+#: The directory that the README creates.
+_SITE = "../nodes"
 _HEALTH_CHECK = 32090
 _TIMEOUTS = [f"net.netfilter.nf_conntrack_tcp_timeout_{name}" for name in ("established", "close_wait")]
 _REQUESTS = [(10256, "/healthz", "HEAD"), (10256, "/livez", "OPTIONS"), (10256, "*", "OPTIONS"), (10256, "/", "GET"),
@@ -43,7 +46,7 @@ def _steps(heading: str) -> list[str]:
 
 
 def _run(lab: Lab, step: str, *options: str) -> str:
-    runs = (lab.ctl.run(*shlex.split(line), *options) for line in step.strip().splitlines())
+    runs = (lab.ctl.run("env", "-C", _SITE, *shlex.split(line), *options) for line in step.strip().splitlines())
     return "".join(PlaybookRun(done.returncode, done.stdout, done.stderr).ok().text for done in runs)
 
 
@@ -121,6 +124,25 @@ def _check_credentials(lab: Lab, output: str) -> None:
                        "--as=system:serviceaccount:kube-system:nodenet-follow").stdout == "no\n"
 
 
+def _follow_readme_files(lab: Lab, export: str) -> None:
+    dns = [service("kube-dns", clusterIP="10.96.0.53"), endpoint_slice("10.244.2.10", service_name="kube-dns")]
+    lab.api.put(*({**item, "metadata": {**item["metadata"], "namespace": "kube-system"}} for item in dns))
+    lab.exec("ctl", "bash", "-ec", export)
+    # The nodes have no DNS names and no systemd, and cannot install packages.
+    of_lab = {"group_vars/all.yml": "{follow_service_manager: none, node_prerequisites: false, "
+                                    "ansible_pipelining: true, ansible_host: '192.0.2.1{{ inventory_hostname[-1] }}'}"}
+    for name, text in {**readme.FILES, **of_lab}.items():
+        lab.ctl.write(f"{_SITE}/{name}", text.replace("node2: }", "node2: , node3: }"))
+
+
+def _replace_pod(lab: Lab, old_server: ExitStack) -> None:
+    """End the pod of web1 once no node uses it. Rules that do not follow the cluster would lose its clients."""
+    _move_web1(lab, 2)
+    # Requests that have begun may finish.
+    wait_until(lambda: not lab.exec("pod1", "ss", "-Htn", "state", "established", "sport", "8080"), "the pod is idle")
+    old_server.close()
+
+
 @pytest.mark.timeout(1800)
 def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     install, apply, stop_proxy = _steps("From kube-proxy to follow")
@@ -128,28 +150,30 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     selector = _node_selector(lab)
     lab.kubectl("patch", "service", "ingress", "-p", json.dumps({"spec": {
         "type": "LoadBalancer", "healthCheckNodePort": _HEALTH_CHECK}}))
-    # The nodes cannot install packages.
-    lab.ctl.write("group_vars/nodes.yml", "{follow_service_manager: none, node_prerequisites: false,"
-                                          f" ansible_pipelining: true, ansible_user: {readme.USER}}}")
-    # Its mode is not that of the ConfigMap.
-    lab.ctl.write("host_vars/node3.yml", "kube_nat_mode: nftables")
+    export, install_all, check, write = readme.COMMANDS
+    _follow_readme_files(lab, export)
     expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}
-    with ExitStack() as cleanup, ExitStack() as churn:
+    with ExitStack() as cleanup, ExitStack() as churn, ExitStack() as old_server:
+        old_server.enter_context(run_server(lab.network["pod1"], "old", 8080))
+        lab.set_endpoints("web1", "10.244.1.20")
+        lab.exec("node1", "ip", "link", "set", "vpod1", "type", "bridge_slave", "hairpin", "on")
         churn.enter_context(lab.churn(2))
         clients = [cleanup.enter_context(ContinuousClient(lab.network[host], address, port, 0.1, seconds=9))
                    for number in NUMBERS for host, address, port in (
                        (f"pod{number}", "10.96.0.81", 80), ("client", node_address(number), 30081))]
-        output = _run(lab, install, "-vvv", "--diff")
+        output = _run(lab, install_all, "-vvv", "--diff")
         _check_credentials(lab, output)
         command = re.findall(r"Start or restart: (/.* follow)", output)[0].split()
         pids = {name: node.start("follow", *command) for name, node in lab.nodes.items()}
 
-        _run(lab, apply)
+        assert "equal those of the running kube-proxy" in _run(lab, check)
+        for step in (write, install, apply):
+            _run(lab, step)
         _run(lab, stop_proxy)
         for name, proxy in lab.proxies.items():
             proxy.stop()
             lab.exec(name, "sysctl", *(f"{one}=600" for one in _TIMEOUTS))
-        _move_web1(lab, 2)
+        _replace_pod(lab, old_server)
         for name, (behaviour, labels) in expected.items():
             one = lab.network[name]
             wait_until(lambda one=one, behaviour=behaviour: _behaviour(one) == behaviour, f"{name} has {behaviour}")

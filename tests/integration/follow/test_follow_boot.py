@@ -15,6 +15,7 @@ import yaml
 from support.fakes.cluster_api import TOKEN, cluster_api
 from support.harness.ansible_cli import run_ansible
 from support.harness.fleet import TOP
+from support.harness.manual_page import blocks_of
 from support.harness.node import node
 from support.harness.playbooks import PlaybookRun, changed, run_playbook
 from support.harness.systemd_machine import SITE, systemd_machine
@@ -78,7 +79,9 @@ class BootedSite:
         self.machine = self._power.enter_context(systemd_machine("node1", self.node, self.folder))
         text = (TOP / "README.md").read_text().partition("<!-- file: inventory.yml -->\n```yaml")[2]
         inventory = yaml.safe_load(text.partition("```")[0])
+        calico = blocks_of((TOP / "docs/guide/role.md").read_text())[0].text
         inventory["nodes"]["hosts"] = {"node1": {
+            **yaml.safe_load(calico),
             **self.machine.host_variables(), "ansible_python_interpreter": "/var/lib/python3.13",
             "ansible_pipelining": True, "ansible_become": False, "node_prerequisites": False,
             "calico_nat_floating_ip_mappings": [{"external": FLOATING_IP, "internal": FLOATING_POD}],
@@ -150,7 +153,7 @@ def test_a_node_that_returns_to_kube_proxy_restores_all_but_the_services(site):
     assert changed(moved) == {"node1": 0} and "outdated" not in moved.text, moved.text
 
     section = (TOP / "docs/follow.md").read_text().partition("\n## Back to kube-proxy\n")[2].replace("\\\n", "")
-    commands = re.findall(r"```\n(.*?)```", section, re.DOTALL)[1].replace("cluster.nodenet.yml", "inventory.yml")
+    commands = re.findall(r"```\n(.*?)```", section, re.DOTALL)[1]
     before = site.node.saves()
     site.machine.exec("cp", "/bin/sleep", "/var/lib/kube-proxy")
     site.machine.exec("systemd-run", "/var/lib/kube-proxy", "600")

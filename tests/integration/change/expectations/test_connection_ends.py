@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
+from support.harness.fleet import TOP
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
@@ -77,7 +78,8 @@ class BridgeNode:
         folder = self._folder / str(next(self._numbers))
         record_plan(self._modules(expect, **edits).plan(), folder, "node1", Gate(["losses"]))
         fleet = read_fleet(folder, ["node1"], {})
-        self.text = " ".join(word for line, _is_red in terminal_lines(fleet.entries) for word in line.split())
+        self.lines = [line for line, _is_red in terminal_lines(fleet.entries)]
+        self.text = " ".join(word for line in self.lines for word in line.split())
         print(self.text)
         return [expectation.state for expectation in fleet.expectations]
 
@@ -188,3 +190,10 @@ def test_a_table_that_cannot_be_read_may_drop_a_new_endpoint(site, monkeypatch):
     assert "inet site" not in site.text
     site.review(pods=[SERVER])
     assert "nft cannot list the table inet site" in site.text
+
+
+def test_the_first_output_of_the_readme(site):
+    site.write(ranges=["10.96.0.0/12"])
+    assert all(site.connects(site.client, CLUSTER_IP, 80) for _number in range(3))
+    site.review(ranges=["10.96.0.0/12"], pods=["10.100.0.10"])
+    assert site.lines == (TOP / "README.md").read_text().partition("```text\n")[2].partition("```")[0].splitlines()

@@ -39,8 +39,9 @@ def test_the_page_runs_as_written(name, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_the_guide_runs_as_written(tmp_path):
-    names = ["README.md", *(f"docs/guide/{name}.md" for name in ("modules", "role", "review", "recipes"))]
+@pytest.mark.parametrize("guide", [["modules"], ["modules", "role", "review", "recipes"]], ids=["start", "all"])
+def test_the_guide_runs_as_written(guide, tmp_path):
+    names = ["README.md", *(f"docs/guide/{name}.md" for name in guide)]
     pages = "".join((TOP / name).read_text(encoding="utf-8") for name in names)
     wrong = wrong_outputs(f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh -->\n{pages}", tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
