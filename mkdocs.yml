@@ -60,6 +60,7 @@ nav:
           - floating_ip: modules/floating_ip.md
           - service_loop_block: modules/service_loop_block.md
           - calico_host_ips: modules/calico_host_ips.md
+          - Shared options and results: modules/shared.md
       - Roles:
           - node: roles/node/README.md
           - kube_nat: roles/kube_nat/README.md

@@ -5,6 +5,7 @@
 
 - RETURN of the modules that manage rules, from the doc fragment netfilter
 - docs/modules/*.md and docs/plugins/*.md, from the documentation in the plugins
+- docs/modules/shared.md, from the doc fragments of the modules that manage rules
 - docs/playbooks.md, from the comment at the top of each playbook
 - the list of pages in docs/reference.md
 
@@ -19,6 +20,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -38,8 +40,11 @@ KINDS = (("module", "modules", "modules"), ("connection", "connection", "plugins
 WRITING, INSPECTING, CHANGING, ROLES, PLUGINS, FILTERS, INTERNAL = SECTIONS = (
     "Modules that write rules", "Modules that inspect", "Modules for your own change windows", "Roles and playbooks",
     "Inventory and connection", "Filters", "Internal steps")
-PUBLIC = {WRITING: ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips",
-                    "ipvs_cleanup"),
+CALICO_MODULES = ("calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
+RULE_MODULES = ("kube_nat_chains", *CALICO_MODULES)
+#: The page with what the rule modules get from doc fragments.
+SHARED = "shared"
+PUBLIC = {WRITING: (*RULE_MODULES, SHARED, "ipvs_cleanup"),
           INSPECTING: ("node_audit", "packet_trace", "nftables_readiness", "connection_probe", "cluster_snapshot"),
           CHANGING: ("plan_report", "commit_guard", "node_agent"),
           FILTERS: ("compact_hosts", "differing_hosts", "node_hosts", "read_plan")}
@@ -83,6 +88,15 @@ def main(arguments: list[str]) -> int:
     return 1 if faults else 0
 
 
+def page_of_option(module: str, option: str) -> str:
+    """Return the file in docs/modules that describes an option of a rule module."""
+    return f"{module if option in _own_documentation(_module_file(module))['options'] else SHARED}.md"
+
+
+def _module_file(name: str) -> Path:
+    return Path(f"plugins/modules/{name}.py")
+
+
 def _update(files: dict[Path, str], check: bool) -> list[str]:
     """Write the files that differ, or return a message for each of them."""
     faults = []
@@ -120,6 +134,8 @@ def _pages() -> Iterator[tuple[Path, str]]:
             source = texts if texts.exists() else code_file
             page = _page(kind, name, documented[NAMESPACE + name], source.relative_to(TOP))
             yield TOP / "docs" / folder / f"{name}.md", page
+        if kind == "module":
+            yield TOP / "docs" / folder / f"{SHARED}.md", _shared_page(documented)
 
 
 def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
@@ -145,10 +161,60 @@ def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
         "See also": [_list([_reference(entry) for entry in doc.get("seealso", [])])],
         "Return values": list(_returns(found.get("return") or {})),
     }
-    parts.append(summary)
+    if name in RULE_MODULES:
+        sections |= _links_to_shared(shared, _own_documentation(source))
+    return _joined([*parts, summary], sections)
+
+
+def _links_to_shared(options: dict[str, Any], own: dict[str, Any]) -> dict[str, list[str]]:
+    """Return the sections of a rule module's page in which links replace the text of the doc fragments."""
+    links = ", ".join(f"[`{name}`]({SHARED}.md#{name})" for name in options)
+    return {
+        "Shared options": [f"The module also takes {links}."],
+        "Requirements": [_list(own.get("requirements", []))],
+        "Attributes": [],
+        "Notes": [_list(own.get("notes", [])),
+                  f"The shared [requirements]({SHARED}.md#requirements), [attributes]({SHARED}.md#attributes) and "
+                  f"[notes]({SHARED}.md#notes-on-all-modules) apply."],
+        "Return values": [f"See the [shared return values]({SHARED}.md#return-values)."],
+    }
+
+
+def _shared_page(documented: dict[str, Any]) -> str:
+    """Return the page with the options, notes and results that several rule modules have."""
+    common, calico, *others = (_inherited(name, documented[NAMESPACE + name]) for name in RULE_MODULES)
+    if any(other != calico for other in others) or common["attributes"] != calico["attributes"]:
+        raise SystemExit(f"a module overrides a doc fragment, which docs/modules/{SHARED}.md cannot show")
+    proxy, *of_calico = (f"[`{name}`]({name}.md)" for name in RULE_MODULES)
+    head = [MARK.format(source="plugins/doc_fragments/"), "# Shared options and results",
+            "What the five rule modules have in common.",
+            f"These are {proxy} and the Calico modules: {', '.join(of_calico)}."]
+    return _joined(head, {
+        "Options of all modules": list(_options(common["options"])),
+        "Options of the Calico modules": list(_options({name: option for name, option in calico["options"].items()
+                                                        if name not in common["options"]})),
+        "Requirements": [_list(common["requirements"])],
+        "Attributes": [_attributes(common["attributes"])],
+        "Notes on all modules": [_list(common["notes"])],
+        "Notes on the Calico modules": [_list([note for note in calico["notes"] if note not in common["notes"]])],
+        "Return values": list(_returns(common["return"])),
+    })
+
+
+def _inherited(name: str, found: dict[str, Any]) -> dict[str, Any]:
+    """Return the parts of a rule module's documentation that come from doc fragments."""
+    doc, source = found["doc"], _module_file(name)
+    lists = {key: [text for text in doc[key] if text not in _own_documentation(source).get(key, ())]
+             for key in ("notes", "requirements")}
+    return {**lists, "options": _own_and_shared(doc["options"], source)[1], "attributes": doc["attributes"],
+            "return": found["return"]}
+
+
+def _joined(head: list[str], sections: dict[str, list[str]]) -> str:
+    parts = list(head)
     for title, blocks in sections.items():
         if any(blocks):
-            parts += [f"## {title}", *blocks]
+            parts += [f"## {title}", *filter(None, blocks)]
     return "\n\n".join(parts) + "\n"
 
 
@@ -163,11 +229,16 @@ def _own_and_shared(options: dict[str, Any], source: Path) -> tuple[dict[str, An
     """
     public = {name: option for name, option in sorted(options.items())
               if NOT_FOR_TASKS not in " ".join(_lines(option["description"]))}
+    own = {name: public.pop(name) for name in _own_documentation(source).get("options") or () if name in public}
+    return own, public
+
+
+@cache
+def _own_documentation(source: Path) -> Any:
+    """Return the documentation in a plugin's file, without that of its doc fragments."""
     text = (TOP / source).read_text(encoding="utf-8")
     written = _documentation.search(text)
-    documentation = yaml.safe_load(written[1]) if written else yaml.safe_load(text)["DOCUMENTATION"]
-    own = {name: public.pop(name) for name in documentation.get("options") or () if name in public}
-    return own, public
+    return yaml.safe_load(written[1]) if written else yaml.safe_load(text)["DOCUMENTATION"]
 
 
 def _options(options: dict[str, Any]) -> Iterator[str]:

@@ -26,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
     prefix_of,
     role_variables,
 )
+from plugin_docs import page_of_option
 
 TOP = Path(__file__).resolve().parents[2]
 NAMESPACE = "metal.nodenet."
@@ -82,7 +83,7 @@ def _files(faults: list[str]) -> Iterator[tuple[Path, str]]:
             specs["main"]["options"] = _accepting_null(specs["main"]["options"])
             yield path, "---\n" + yaml.dump({"argument_specs": specs}, Dumper=_Dumper, sort_keys=False, width=78)
         faults += _wrong_defaults(role, specs["main"].get("options") or {})
-        links = {name: f"../../docs/modules/{module}.md#{option}"
+        links = {name: f"../../docs/modules/{page_of_option(module, option)}#{option}"
                  for name, module, option, _spec in _module_options(role)}
         yield role / "README.md", _with_tables(role / "README.md", specs, links)
 
