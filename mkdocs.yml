@@ -90,4 +90,6 @@ nav:
       - Architecture: architecture.md
       - Design notes: develop/design-notes.md
       - Extend and debug: develop/extending.md
+      - Real programs: develop/real-programs.md
+      - Lives of a fleet: develop/lives.md
       - Scenarios: scenarios.md
