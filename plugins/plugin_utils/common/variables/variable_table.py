@@ -207,7 +207,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_probes": _setting("list", "apply", {
         "apply": "checks that must succeed before a node is confirmed. Each has a name, optionally from: controller "
                  "(default node), and one of\ncommand: [argv]\ntcp: {host, port}\nurl, with status_code (200) and "
-                 "validate_certs (true)\nFailed probes are repeated: retries (3), delay (2 seconds)"},
+                 "validate_certs (true)\nFailed probes are repeated: retries (3), delay (2 seconds). "
+                 "A tcp probe tries for retries times delay seconds in all. One success passes"},
         pin=Pin.MORE_ENTRIES, elements="raw", is_secret=True),
     "nodenet_probe_tasks": _setting("path", "apply", {
         "apply": "path of a file with tasks that must succeed, too"}, pin=Pin.MORE_ENTRIES, may_be_empty=True),
