@@ -932,6 +932,18 @@ releases:
   0.9.0:
     changes:
       breaking_changes:
+        - All (can change rules) - Modules with inline data, such as ``calico_nat_masq_pools``,
+          now take version, dataplane, node name and configuration from the export,
+          so set the variable of any old value that you want to keep.
+        - All (can change rules) - Services in ``kube_nat_services`` now get the endpoints
+          of the export, unless you set ``kube_nat_endpoint_slices``, for example
+          to ``[]``.
+        - All (can change rules) - The ``podSubnet`` of a kubeadm file in your input
+          now counts as the cluster CIDR, which can change masquerading unless you
+          set ``kube_nat_detect_local``.
+        - All (can change rules) - The periodic check of the role ``persistence``
+          now also restores emptied chains and maps of Services, and opens node ports
+          on a new address within ``nodeport_addresses``, such as a virtual IP.
         - All - Step 1. Run ``site.yml --check --diff`` or ``plan`` before you write,
           and read the changed options and the ``BREAK`` and ``UNMET`` lines.
         - All - Step 2. Upgrade each controller that applies plans, because older
@@ -941,19 +953,12 @@ releases:
         - Change windows - A run with ``nodenet_plan`` is refused if its objects are
           older than those of a node's last run and the plan did not show that, so
           export and plan again.
-        - Change windows - Taking over a port on which a process of the node listens
-          is now a loss, so name an intended Service or floating IP in ``nodenet_accept``.
-        - Change windows - The accepted names that are printed beside ``nodenet_plan``
-          cover every loss of their subject if used alone, so take those in the plan's
-          ``verdict.accept`` for a run without it.
         - Follow - Rolling back a handover after kube-proxy has ended leaves ``nodenet-follow``
           in charge, until you start kube-proxy yourself.
         - General - The first plan can show a changed ``configuration`` without changed
           rules, because nodes store the new format.
         - General - To downgrade a node that has the new format, first run ``metal.nodenet.remove``
           with this release.
-        - Input - The ``podSubnet`` of a kubeadm file in your input now counts as
-          the cluster CIDR, which can change masquerading unless you set ``kube_nat_detect_local``.
         - Molecule - A node that masquerades with another node's address no longer
           gets replies, so correct ``calico_nat_masq_nat_outgoing_address`` if its
           checks fail.
@@ -983,20 +988,17 @@ releases:
         - 'Roles (node_expect) - ``works: false`` now requires that the request is
           dropped or rejected at each address and uplink, or that the Service is not
           exposed there.'
-        - Roles (persistence) - The periodic check now also restores emptied chains
-          and maps of Services, and opens node ports on a new address within ``nodeport_addresses``,
-          such as a virtual IP.
+        - Roles (review) - Taking over a port on which a process of the node listens
+          is now a loss, so name an intended Service or floating IP in ``nodenet_accept``.
+        - Roles (review) - Use the printed ``nodenet_accept`` only together with ``nodenet_plan``.
+          Alone, it accepts every loss of its subjects. For a run without a plan,
+          take the names in the plan's ``verdict.accept``.
         - Roles - A broken expectation or refused loss in one play now fails the review
           even if a later play passes.
         - Roles - An interrupted or failed review has an unknown result for the hosts
           that it did not reach, so repeat it before you write.
         - Roles - If you have followed the recipe "Add a pool", replace the two networks
           in ``kube_nat_detect_local`` with one that covers both.
-        - Roles - Modules with inline data, such as ``calico_nat_masq_pools``, now
-          take version, dataplane, node name and configuration from the export, so
-          set the variable of any old value that you want to keep.
-        - Roles - Services in ``kube_nat_services`` now get the endpoints of the export,
-          unless you set ``kube_nat_endpoint_slices``, for example to ``[]``.
         - Roles - The roles and ``apply`` refuse a run if a Service or floating IP
           takes over the port of Ansible's connection, or if the effect on that port
           cannot be computed, until the printed name is in ``nodenet_accept``.
@@ -1007,14 +1009,6 @@ releases:
       bugfixes:
         - Change windows - A guard's timer no longer wakes just before its deadline
           and records the rollback as requested by the user.
-        - Change windows - An effect that one edit undoes and a later edit causes
-          again is listed under the later edit.
-        - Change windows - Plans and reviews warn about an export that is older than
-          that of a node's last run, which could bring back a deleted endpoint.
-        - Change windows - Removing the node ports of an address that has left the
-          node is no longer a loss.
-        - 'Change windows - ``mode: node_cidr`` in ``detect_local`` is shown as you
-          typed it, and no longer gives false losses.'
         - Follow - A restore of etcd is noticed even if the API servers restart one
           after the other.
         - Follow - An upgrade or restart during an outage of the API no longer fails
@@ -1032,6 +1026,14 @@ releases:
           stop a node's first write or a repair after a flush.
         - Roles (prerequisites) - The role warns about a sysctl file that switches
           forwarding off through ``conf.default``.
+        - Roles (review) - An effect that one edit undoes and a later edit causes
+          again is listed under the later edit.
+        - Roles (review) - Plans and reviews warn about an export that is older than
+          that of a node's last run, which could bring back a deleted endpoint.
+        - Roles (review) - Removing the node ports of an address that has left the
+          node is no longer a loss.
+        - 'Roles (review) - ``mode: node_cidr`` in ``detect_local`` is shown as you
+          typed it, and no longer gives false losses.'
         - Roles - A review that is cut short names the hosts that it did not reach,
           instead of reporting "no loss".
         - Roles - A second play no longer doubles the statistics for AWX.
@@ -1040,19 +1042,8 @@ releases:
         - Roles - With inline data and an export of an older Calico, two modules no
           longer rewrite each other's jump in each run.
       minor_changes:
-        - Change windows - A warning that differs only in each host's own value is
-          listed once.
-        - Change windows - Each loss names its reason, such as the blocked range that
-          drops the connections.
-        - Change windows - Each loss says how many tracked connections use it and
-          from which pods, and losses in use come first.
         - Change windows - If an unreachable node stops a run with ``nodenet_plan``,
           the message gives the ``--limit`` for the other nodes.
-        - Change windows - Plans and reviews are faster with many Services.
-        - Change windows - The HTML report marks warnings, and shows a floating IP
-          without a pod in red.
-        - Change windows - The summary names the floating IPs and endpoints inside
-          a blocked range.
         - Modules - A review warns if the rules of Services bypass your own DROP or
           REJECT rule for certain clients, now or after a restore.
         - Modules - A task can combine ``cluster`` with inline data, which replaces
@@ -1063,6 +1054,17 @@ releases:
           and headless Services.
         - Roles (node_expect) - An unmet expectation names its client and the responsible
           pool, blocked range or setting.
+        - Roles (review) - A warning that differs only in each host's own value is
+          listed once.
+        - Roles (review) - Each loss names its reason, such as the blocked range that
+          drops the connections.
+        - Roles (review) - Each loss says how many tracked connections use it and
+          from which pods, and losses in use come first.
+        - Roles (review) - Plans and reviews are faster with many Services.
+        - Roles (review) - The HTML report marks warnings, and shows a floating IP
+          without a pod in red.
+        - Roles (review) - The summary names the floating IPs and endpoints inside
+          a blocked range.
         - Roles - A review reads each node only once, however long the other nodes
           take.
         - Roles - ``review.md`` and ``review.html`` show the command that writes the
@@ -1089,20 +1091,25 @@ releases:
   0.10.0:
     changes:
       breaking_changes:
+        - All (can change rules) - Runs and healing now repair a member with ``nomatch``
+          in a set of the collection, so an exception that you have added by hand
+          ends.
+        - All (can change rules) - ``calico_host_ips`` no longer adds or removes the
+          link-local addresses of veths on a bridge.
+        - All - Step 1. Run ``site.yml --check --diff`` or ``plan`` before you write,
+          and read the ``LOSS``, ``BREAK`` and ``UNMET`` lines.
+        - All - Step 2. Upgrade each controller that applies plans, because older
+          releases cannot read format 10 of ``plan.json`` and ``review.json``.
+        - All - Step 3. Confirm or roll back each run whose guard is still armed,
+          because older guards cannot read format 9 of a node's last-applied configuration.
         - Change windows - A pinned ``apply`` stops if it lacks ``nodenet_strict``,
           a probe or a setting of the guard that the play of the review had. Move
-          these variables to the inventory. ``plan.json`` has format 10.
+          these variables to the inventory.
       bugfixes:
         - Change windows - A failed probe shows its real error, and names the proxy
           that it has used.
-        - Change windows - A lockout is also found behind a ``REDIRECT`` of the node,
-          and its refusal stops the whole batch.
         - Change windows - A refusal of ``apply`` names the variables that only the
           play of the review had.
-        - Change windows - Beside a running kube-proxy, a review offers no write that
-          must fail. Review and refusal name the handover, and the refused run changes
-          no sysctl.
-        - Change windows - Retiring a node without pods breaks no expectation of pods.
         - Follow - A kind of Calico that the cluster has never had no longer counts
           as outdated.
         - Follow - An export in which only pods have moved is no change for Calico
@@ -1121,10 +1128,37 @@ releases:
           that has left the node.
         - Modules - ``kube_nat_chains`` warns if it removes the rule that protects
           a node with ``route_localnet``.
-        - Change windows - An endpoint that another program's nftables table drops is a loss.
-          No NAT address is promised if an earlier rule masquerades.
-        - Change windows - The use of a loss counts the clients in a blocked range, and is
-          unknown for untracked packets.
+        - Molecule - A task can edit ``/etc/hosts``, and a port of the image's sshd
+          does not stop ``create``.
+        - Molecule - An endpoint on the host network is behind the firewall of its
+          host, or is named as untested.
+        - Molecule - An expectation that must not work fails if its packets loop,
+          or if an unused address replies.
+        - Molecule - ``converge`` fails if the playbook flushes the rules after they
+          were written.
+        - Roles (node_expect) - An expectation for an address without a pod is not
+          met.
+        - Roles (node_expect) - An export without Nodes lifts no ``BREAK``, and an
+          entry that a later play lacks is unknown.
+        - Roles (node_expect) - An input that takes a Service from its running pod
+          is a ``BREAK``, unless an EndpointSlice says that no pod is ready. So is
+          an entry that fails for more addresses.
+        - Roles (node_expect) - Results are right for NodeLocal DNSCache, a port that
+          a cluster IP lacks, ``nodeport_addresses``, and bridges without hairpin
+          mode or netfilter.
+        - Roles (node_expect) - Retiring a node without pods breaks no expectation
+          of pods.
+        - Roles (review) - A floating IP on a link of its new node is no longer said
+          to be stopped by a rule.
+        - Roles (review) - A lockout is also found behind a ``REDIRECT`` of the node,
+          and its refusal stops the whole batch.
+        - Roles (review) - An endpoint that another program's nftables table drops
+          is a loss. No NAT address is promised if an earlier rule masquerades.
+        - Roles (review) - Beside a running kube-proxy, a review offers no write that
+          must fail. Review and refusal name the handover, and the refused run changes
+          no sysctl.
+        - Roles (review) - The use of a loss counts the clients in a blocked range,
+          and is unknown for untracked packets.
         - Roles - A review that fails or is interrupted while it prints its last summary
           ends with exit code 2, not 0.
         - Roles - An invalid choice, number or boolean for a later module stops a
@@ -1135,31 +1169,45 @@ releases:
           log with the identifier ``nodenet``.
         - Roles - ``node``, ``kube_nat`` and ``calico_nat`` take all their variables
           as role parameters, also with a suffix.
-        - Change windows - An export without Nodes lifts no ``BREAK``, and an entry that
-          a later play lacks is unknown.
-        - Change windows - An input that takes a Service from its running pod is a ``BREAK``,
-          unless an EndpointSlice says that no pod is ready. So is an entry that fails
-          for more addresses.
-        - Change windows - Results are right for NodeLocal DNSCache, a port that a cluster
-          IP lacks, ``nodeport_addresses``, and bridges without hairpin mode or netfilter.
       major_changes:
-        - 'Change windows - With ``node_probe_expectations: true``, ``apply`` and
-          the role ``node`` open the connections of ``node_expect`` before and after
-          a write, and roll back a batch that breaks one. The role then has a guard
-          and probes, and the canary of ``apply`` is a node that changes.'
+        - 'Roles (node_expect) - With ``node_probe_expectations: true``, ``apply``
+          and the role ``node`` open the connections of ``node_expect`` before and
+          after a write, and roll back a batch that breaks one. The role then has
+          a guard and probes, and the canary of ``apply`` is a node that changes.'
       minor_changes:
+        - Modules - A mapping of ``floating_ip`` can name its pod in ``endpoint``
+          and leave out ``internal``. The rule then follows the pod with each run,
+          and at once with the role ``follow``.
+        - Modules - Each run warns about a mapping whose ``internal`` no pod has,
+          or whose pod has another address. With mappings, the playbooks also list
+          the Pods of an API server.
         - Modules - ``node_agent`` returns ``launcher`` for your own systemd units.
           Its result ``python`` names ``python3`` if that is the same interpreter.
-        - Change windows - A warning says which source address hosts outside the cluster
+        - Molecule - A failed check names the host and the rule that stop it. Failures
+          with one cause are shown once.
+        - Molecule - With a git revision in ``NODENET_BASE``, the scenario reviews
+          the change on containers, and saves ``review.md`` and ``review.html``. New
+          CI files do that for each pull request, and install the roles of ``requirements.yml``.
+          To get them, move yours away and run ``molecule_init`` again.
+        - Roles (review) - A warning says which source address hosts outside the cluster
           will see, and who uses them. A first pool that covers the nodes' network
           gets one, too.
-        - Change windows - The use of a blocked range names its busiest destinations.
+        - Roles (review) - The headline counts broken, unmet and unknown expectations
+          separately. The count ``not met before either`` now reads ``not met before
+          or after this run``. A port that a process loses is shown with the node's
+          address.
+        - Roles (review) - The summary names the pod of a new or changed floating
+          IP.
+        - Roles (review) - The use of a blocked range names its busiest destinations.
       release_summary: A write can try the real connections, and undoes itself if
-        it breaks one.
+        it breaks one. A floating IP can follow its pod by name, and Molecule reviews
+        a change against a git revision.
     fragments:
       - 0.10.0.yml
       - excuses.yml
       - exit-hook.yml
+      - named-pods.yml
+      - transition.yml
       - trials.yml
       - upkeep-agent.yml
       - upkeep-rules.yml

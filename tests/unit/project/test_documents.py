@@ -158,6 +158,13 @@ def test_each_entry_of_the_changelog_begins_with_its_area() -> None:
     assert [entry for entry in entries if not start.match(entry)] == [], f"begin each with one of {_CHANGELOG_AREAS}"
 
 
+def test_a_porting_guide_begins_with_what_can_change_rules() -> None:
+    guides = re.findall(r"(?ms)^### Porting guide$(.*?)(?=^#|\Z)", _text(_TOP / "CHANGELOG.md").replace("\\", ""))
+    marks = [["(can change rules)" in entry for entry in guide.split("\n* ")[1:]] for guide in guides]
+    assert any(map(any, marks))
+    assert marks == [sorted(of_guide, reverse=True) for of_guide in marks]
+
+
 def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:
     text = _text(_TOP / "docs/security.md")
     role = yaml.safe_load(text.partition("```yaml\n")[2].partition("```")[0])
