@@ -135,7 +135,7 @@ def _text(phrase: _Phrase, targets: Sequence[str], rows: Sequence[CausedChange])
         senders = join_names(change.subject.removesuffix(f" to {change.destination}") for change in changes)
         return f"{senders} to {join_names(change.destination for change in changes)}: {phrase.text}"
     named = _named(targets, rows, phrase.is_loss)
-    if changes[0].node_addresses:
+    if changes[0].node_addresses and not changes[0].host_ports:
         return f"{phrase.text} on {_addresses(changes)}: {named}"
     return f"{named} from {clients}: {phrase.text}" if phrase.has_clients else f"{named}: {phrase.text}"
 
@@ -166,10 +166,10 @@ def _targets(change: Change, names_service: bool) -> list[str]:
         return [f"{change.service_name} {change.destination}" if names_service else change.destination]
     protocol = "" if change.protocol == "tcp" else f"/{change.protocol}"
     port = f"{change.port}{protocol}{_mark(str(change.port), change)}"
-    if change.node_addresses:
+    if change.node_addresses and not change.host_ports:
         return [f"{change.service_name} {port}"]
     frontends = [f"{f'[{address}]' if ':' in address else address}:{port}{_mark(address, change)}"
-                 for address in change.addresses]
+                 for address in change.node_addresses or change.addresses]
     if not frontends:
         frontends = [f"port {port}" if _is_health_check(change) else f"node port {port}"]
     return [f"{change.service_name} {frontend}" for frontend in frontends] if names_service else frontends

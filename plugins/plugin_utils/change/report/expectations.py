@@ -20,7 +20,7 @@ from .entries import EffectLine, Entry, EntryKind, counted_as
 _STATES = {EntryKind.BROKEN: "broken", EntryKind.UNMET: "unmet", EntryKind.UNCHECKED: "unknown"}
 _MET, _PARTIAL, _OLD = "met", "partial", "old"
 _COUNTED = {_MET: "met", _PARTIAL: "met as far as traced", "broken": "broken by this run",
-            "unmet": "not met", _OLD: "not met before either", "unknown": "unknown"}
+            "unmet": "not met", _OLD: "not met before or after this run", "unknown": "unknown"}
 _MOST_LINES = 4
 _Results = Sequence[ExpectationResult]
 
@@ -71,6 +71,13 @@ def count_expectations(expectations: Sequence[CheckedExpectation]) -> str:
     states = Counter(map(_counted_state, expectations))
     parts = ", ".join(f"{states[state]} {words}" for state, words in _COUNTED.items() if states[state])
     return f"{counted_as(len(expectations), 'expectation', 'expectations')}: {parts}" if parts else ""
+
+
+def count_not_met(expectations: Sequence[CheckedExpectation]) -> list[str]:
+    """Return a text such as ``1 expectation is broken by this run`` for each state other than met."""
+    states = Counter(expectation.state for expectation in expectations)
+    return [f"{counted_as(states[state], 'expectation is', 'expectations are')} {_COUNTED[state]}"
+            for state in _STATES.values() if states[state]]
 
 
 def _counted_state(expectation: CheckedExpectation) -> str:

@@ -31,7 +31,7 @@ from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
 from ..judge.verdict import Risk
 from .entries import Entry, count_of, counted_as, terminal_lines
-from .expectations import count_expectations
+from .expectations import count_expectations, count_not_met
 from .fleet import Fleet
 from .manifests import ManifestReport
 from .refusal import verdict_data, write_command
@@ -136,9 +136,7 @@ def format_headline(fleet: Fleet, preview: ManifestReport | None = None) -> str:
     """Return the title of a page, which says whether there are losses."""
     answers = {Risk.LOSS: "has losses", Risk.UNKNOWN: "may have losses", Risk.NO_LOSS: "has no losses"}
     headline = f"{'The preview' if preview else 'The plan'} {answers[fleet.verdict.risk]}"
-    if open_count := sum(bool(expectation.entries) for expectation in fleet.expectations):
-        headline += f", and {counted_as(open_count, 'expectation is', 'expectations are')} not shown to be met"
-    return headline
+    return ". ".join([headline, *count_not_met(fleet.expectations)])
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,

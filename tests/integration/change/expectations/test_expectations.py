@@ -163,7 +163,7 @@ def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way
         for number, host in enumerate(site.fleet.nodes.values(), 1):
             connect(host, number)
         site.set(**lists)
-        assert "3 expectations: 2 met, 1 not met before either" in site.review().ok().flat
+        assert "3 expectations: 2 met, 1 not met before or after this run" in site.review().ok().flat
         site.export(pod=25)
         site.set(narrow, **lists)
         assert site.is_refused("expectation outside to shop/web via nodes")
