@@ -41,13 +41,14 @@ def _sections() -> str:
     for name, code in audit_codes().items():
         subject = next(subject for subject, pattern in _SUBJECTS.items() if re.search(pattern, paths[name]))
         by_subject[subject].append(code)
-    index, entries = ["| subject | codes |", "|---|---|"], []
+    entries = []
     for subject, codes in by_subject.items():
-        index.append(f"| {subject} | {', '.join(f'[{code.name}](#{code.name})' for code in codes)} |")
         entries += [f"### {subject}", ""]
         for code in codes:
-            entries += [f"#### {code.name}", "", f"`{code.severity}`: {code.cause}.", "", f"Fix: {code.fix}.", ""]
-    return "\n".join([*index, "", *entries, ""])
+            first = next(other for other in codes if other.fix == code.fix)
+            fix = code.fix if first is code else f"As for [{first.name}](#{first.name})"
+            entries += [f"#### {code.name}", "", f"`{code.severity}`: {code.cause}.", "", f"Fix: {fix}.", ""]
+    return "\n".join(["", *entries, ""])
 
 
 def _table(codes: Iterable[Code]) -> str:
