@@ -227,7 +227,8 @@ class FloatingIPOptions(NatOptions):
     LIMITS = ("enabled",)
 
     mappings: Sequence[object] | None = option("list", elements="dict", options={
-        "external": {"type": "str", "required": True}, "internal": {"type": "str"}, "endpoint": {"type": "str"}})
+        "external": {"type": "str", "required": True}, "internal": {"type": "str"}, "endpoint": {"type": "str"}},
+        required_one_of=[["internal", "endpoint"]])
     #: What the controller has looked up; see ``floating_ips/pod_directory.py``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
     objects: Sequence[dict[str, Any]] | None = option("list", elements="dict")

@@ -91,7 +91,7 @@ class PreviewInput:
                                      namespaces.pop() if is_narrow else "", self._manifests.kinds)}
 
     def store(self, items: list[Any], read: Collection[str], options: Mapping[str, Any],
-              pods: PodDirectory) -> dict[str, str]:
+              pods: PodDirectory | None = None) -> dict[str, str]:
         """Write the input of the nodes and of the report. ``read``: the kinds that were read, also the empty ones."""
         proposal = propose(with_markers(items, read), self._manifests, is_current=self._is_current)
         before, after = (select(without_markers(side), options["select"]) for side in (proposal.before, proposal.after))
@@ -110,7 +110,7 @@ class PreviewInput:
             for name, content in files.items():
                 write_private(os.path.join(self.folder, name), compress("the cluster or a manifest", content))
             write_private(os.path.join(self.folder, FACTS_FILE), json.dumps(facts).encode())
-            save_pod_directory(os.path.join(self.folder, NODES_FILE), pods)
+            save_pod_directory(os.path.join(self.folder, NODES_FILE), pods or PodDirectory.of(items))
         return {"preview": self.folder}
 
 

@@ -75,7 +75,7 @@ def test_a_misspelled_name_is_a_loss(run, earlier):
     assert result["pods"] == [OLD] and "losses 1" in result["msg"]
 
 
-@pytest.mark.parametrize(("fields", "error"), [({}, "internal: None"), ({"endpoint": "smtp-0"}, "NAMESPACE/NAME")])
+@pytest.mark.parametrize(("fields", "error"), [({}, "internal"), ({"endpoint": "smtp-0"}, "NAMESPACE/NAME")])
 def test_a_mapping_needs_an_address_or_a_name(run, fields, error):
     assert error in run([POD], [{"external": EXTERNAL, **fields}])["msg"]
 
