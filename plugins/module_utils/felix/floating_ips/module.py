@@ -62,6 +62,8 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
 
 def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
                  warnings: list[str]) -> tuple[list[FloatingIP], list[str]]:
+    if not options.has_desired_state:
+        return read_mappings(options.mappings or ())
     if names_of_pods(options.mappings) and options.named_pods is None:
         objects = cluster_objects(options, objects, warnings)
     # The controller compares the mappings with a file that it has sent.

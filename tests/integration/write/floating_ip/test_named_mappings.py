@@ -80,6 +80,11 @@ def test_a_mapping_needs_an_address_or_a_name(run, fields, error):
     assert error in run([POD], [{"external": EXTERNAL, **fields}])["msg"]
 
 
+def test_a_removal_needs_no_pods(run):
+    run([POD])
+    assert run([], state="absent")["pods"] == []
+
+
 def test_single_entries_by_name(run):
     other = "10.244.1.99"
     run([POD], [{"external": "198.51.100.99", "internal": other}])
