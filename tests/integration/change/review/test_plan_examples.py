@@ -63,6 +63,8 @@ def plans_of(window, numbers, retired=0, drift=None):
     with ExitStack() as stack:
         for number in numbers:
             host = stack.enter_context(node())
+            # A link-local address would appear a little later, and so change the node during the plan.
+            host.exec("sysctl", "-qw", "net.ipv6.conf.default.addr_gen_mode=1")
             host.add_interface("eth0", [f"192.0.2.1{number}/24"])
             modules(host, number, SERVICES).results(check=False)
             if drift and number == 2:
