@@ -75,6 +75,7 @@ def failed_expectations(molecule, folder, cause):
     molecule("converge")
     assert molecule("verify", succeeds=False).count(cause) == 1
     cases = ElementTree.parse(folder / "molecule/nodenet/nodenet-junit.xml").findall(".//testcase[failure]")
+    assert all("cause:" in ElementTree.tostring(case, "unicode") for case in cases)
     return {names for case in cases for names in re.findall(r"(\w+): expect:(\w+)", case.get("name"))}
 
 
@@ -112,11 +113,13 @@ def test_the_firewall_of_the_receiver_is_named_and_its_own_server_counts(molecul
              {"wait_for": {"port": 22}},
              {"command": "iptables -A INPUT -p tcp --dport 23 -j DROP"}]
     expect = [{"name": f"port{port}", "from": "nodes", "to": f"node2:{port}"} for port in (22, 23, 24)]
+    expect.append({"name": "masqueraded", "from": "pods", "to": "node2:23"})
     write_files(tmp_path, {"host_vars/node1.yml": {"node_expect": expect},
                            "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]},
                                         {"hosts": "node2", "gather_facts": False, "tasks": tasks}],
                            "molecule/nodenet/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
-    assert failed_expectations(molecule, tmp_path, "on node2, dropped by the rule") == {("node1", "port23")}
+    assert failed_expectations(molecule, tmp_path, "on node2, dropped by the rule") == {
+        ("node1", "port23"), ("node1", "masqueraded")}
 
 
 @pytest.mark.timeout(1500)

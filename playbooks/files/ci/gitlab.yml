@@ -29,11 +29,12 @@ nodenet-molecule:
         printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
         export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
       fi
-      export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles" NODENET_BASE=
+      export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles"
       rm -f molecule/nodenet*/review.md molecule/nodenet*/review.html
       target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
       case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
       if [ -n "$target" ] && [ "$target" != "${CI_COMMIT_BRANCH:-}" ]; then
+        export NODENET_BASE
         if ! NODENET_BASE=$(git merge-base HEAD "refs/remotes/origin/$target"); then
           echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2
           exit 1

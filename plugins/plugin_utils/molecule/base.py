@@ -80,7 +80,7 @@ class BaseCheckout(Checkout):
 
     def as_in_head(self, text: str) -> str:
         """Return a text with the paths of the working tree in place of those of the copy."""
-        return text.replace(str(self._copy), str(self._top))
+        return text.replace(str(self._copy), str(self._top)).replace(str(self.work), str(self._head.work))
 
     def _in_copy(self, path: Path) -> Path:
         if path.is_relative_to(self._copy) or not path.resolve().is_relative_to(self._top):

@@ -94,12 +94,13 @@ def _by_variants(export: Export, nodes: Sequence[Node], variants: Mapping[str, _
 
 
 def _one_for_each_change(nodes: Sequence[Node], changes: Mapping[str, str]) -> list[Node]:
-    """Return the first host of each change. New hosts come last, because they have nothing to lose."""
+    """Return the first host of each change, the rarest first. New hosts have nothing to lose, and come last."""
     first: dict[str, Node] = {}
     for node in nodes:
         if node.host in changes and (node.gets_rules or changes[node.host] != NEW_HOST):
             first.setdefault(changes[node.host], node)
-    return [first[change] for change in sorted(first, key=NEW_HOST.__eq__)]
+    counts = Counter(changes.values())
+    return [first[change] for change in sorted(first, key=lambda change: (change == NEW_HOST, counts[change]))]
 
 
 def _nearest(host: str, tested: Sequence[str], variants: Mapping[str, _Variant]) -> tuple[str, list[str]]:

@@ -155,16 +155,16 @@ class Network:
 
     def _node(self, node: Node, port: str) -> dict[str, Any]:
         interface = self.interfaces.get(node.name, "eth0")
-        # With preferred_lft 0, the node does not use an address as its source. The same holds for the scope link.
+        # With preferred_lft 0, the node does not use an address as its source. In IPv4, it uses the first one.
         addresses = [f"{address}/32" if family(address) == 4 else
                      f"{address}/128" if address == self.node_address(node, 6) else f"{address}/128 preferred_lft 0"
                      for address, place in self.places.items() if place == (node.name, "")]
         return {**self._servers(node.name), "links": [{"name": interface, "to": GATEWAY, "port": port}],
-                "addresses": {interface: [*addresses, f"{NODE_END[4]}/30 scope link", f"{NODE_END[6]}/64"],
+                "addresses": {interface: [*addresses, f"{NODE_END[4]}/32", f"{NODE_END[6]}/64"],
                               "lo": sorted(self._nat_addresses[node.name])},
                 # Its servers run only during verify, so that they take no port from the user's programs.
                 "has_server": False,
-                "routes": [f"default via {GATEWAY_END[4]} dev {interface} src {self.node_address(node, 4)}",
+                "routes": [f"default via {GATEWAY_END[4]} dev {interface} src {self.node_address(node, 4)} onlink",
                            f"default via {GATEWAY_END[6]} dev {interface}"],
                 "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/send_redirects": 0 for name in ("all", interface)}}}
 

@@ -179,9 +179,15 @@ def failures(failed: Sequence[tuple[Check, str]], causes: Mapping[int, FailureCa
             cause = cause._replace(host=_some({causes[id(check)].host for check in (first, *checks)}))
         yield f"FAILED on {one_line(first.host)}: {one_line(first.name)}"
         yield from failure_lines(first, result, cause)
-        if checks:
-            yield (f"  with this cause, {len(checks)} more FAILED on {_some({check.host for check in checks})}: "
-                   f"{_some({check.subject for check in checks})}")
+        yield from _further_failures(checks)
+
+
+def _further_failures(checks: Iterable[Check]) -> Iterator[str]:
+    by_host = defaultdict(list)
+    for check in checks:
+        by_host[check.host].append(check.subject)
+    for host, subjects in by_host.items():
+        yield f"  with this cause, {len(subjects)} more FAILED on {one_line(host)}: {_some(set(subjects))}"
 
 
 def failure_lines(check: Check, result: str, cause: FailureCause | None) -> list[str]:
