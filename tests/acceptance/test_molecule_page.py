@@ -110,7 +110,7 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         shell("git add --all")
 
         job = Job(repository, "github", "molecule", NODENET_TEST_VAULT_PASSWORD="for the test")
-        assert job.steps[-1].commands.endswith(test)
+        assert job.steps[1].commands.endswith(test)
         output = job.run()
         assert [path.name for path in job.artifacts()] == ["nodenet-junit.xml"]
         for host in ("node-1", "second"):

@@ -74,15 +74,19 @@ class Checkout:
             raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, advice: str = "") -> str:
-        """Run a playbook, print its output as it comes, and return that. ``advice`` ends the message of a failure."""
+    def run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, advice: str = "",
+                     show: Callable[[str], None] | None = None) -> str:
+        """Run a playbook, print its output as it comes, and return that.
+
+        ``advice`` ends the message of a failure. ``show`` gets the lines instead of the terminal.
+        """
         lines = []
         with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, cwd=self.project,
                               env={**environment(self.project), **(variables or {})}) as process:
             for line in process.stdout or ():
                 lines.append(_COLOURS.sub("", line.rstrip()))
-                self.show(f"  | {line.rstrip()}")
+                (show or self.show)(f"  | {line.rstrip()}")
         if process.returncode != 0:
             error = PlaybookFailed(f"the playbook {argv[-1]} has failed. Its output is above{advice}")
             error.lines = lines

@@ -8,7 +8,7 @@ from __future__ import annotations
 import html
 import json
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -56,13 +56,21 @@ class ChangeReview:
         settings, notes = self._head.settings, list(map(printable, _notes(plan, base)))
         about = of_report.ContainerReview(notes, not (plan.hosts.same_as or plan.hosts.untested), list(plan.moved_away))
         check = partial(self._check, hosts, base.accepted(), skip_tags)
-        failure, saved = check(settings, about)
+        output: list[str] = []
+        failure, saved = check(settings, about, output.append)
         if failure and settings.playbook and not _is_refusal(saved):
             # Many roles fail in check mode on a new host, for example for a service that they have not installed.
-            self._head.show(_ONLY_OURS)
-            second = check(replace(settings, tags=["nodenet"]), about._replace(notes=[*notes, _ONLY_OURS]))
+            # The first summary then has losses only for lack of that host, so only the error is shown.
+            repeated = [*(line for line in output if "[ERROR]" in line or "fatal:" in line), _ONLY_OURS]
+            second = check(replace(settings, tags=["nodenet"]), about._replace(notes=[*notes, _ONLY_OURS]),
+                           repeated.append)
             if second[1]:
-                failure, saved = second
+                (failure, saved), output = second, repeated
+        self._head.show("\n".join(output))
+        return self._case(failure, saved)
+
+    def _case(self, failure: PlaybookFailed | None, saved: Any) -> Case:
+        """Return the result of a check. Raise its error unless that is a refusal."""
         if not saved:
             case = self.leave_out("The playbook has failed in check mode." if failure else
                                   "In check mode, no role of metal.nodenet has saved one. The log has the diff.")
@@ -76,14 +84,14 @@ class ChangeReview:
         return case
 
     def _check(self, hosts: Mapping[str, str], accepted: Sequence[str], skip_tags: Sequence[str], settings: Settings,
-               about: of_report.ContainerReview) -> tuple[PlaybookFailed | None, Any]:
+               about: of_report.ContainerReview, show: Callable[[str], None]) -> tuple[PlaybookFailed | None, Any]:
         """Return the error of the playbook and the content of its review, as far as there are any."""
         shutil.rmtree(self._work, ignore_errors=True)
         failure = None
         try:
             self._head.run_playbook(review_command(settings, self._work, hosts, accepted, skip_tags),
                                     {**self._head.search_paths, of_report.VARIABLE: json.dumps(about)},
-                                    ". It has run in check mode, to review the change")
+                                    ". It has run in check mode, to review the change", show)
         except PlaybookFailed as error:
             failure = error
         # A role other than node adds its name.

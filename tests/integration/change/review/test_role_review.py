@@ -22,7 +22,7 @@ from support.networks.change_window import FLOATING, POOL, Window
 from support.networks.window_network import NODES, WindowNetwork
 
 pytestmark = pytest.mark.slow
-MOVES = f"floating IP {FLOATING}: node1 → node2"
+MOVES = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10"
 NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
 REFUSES = {"node_refuse": ["losses"]}
 
@@ -100,7 +100,7 @@ def test_all_batches_have_one_summary_that_names_the_failed_hosts(window):
     include = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
     run = site(window.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
     [summary] = summaries(run)
-    assert summary[0] == f"+ floating IP {FLOATING} node2"
+    assert summary[0] == f"+ floating IP {FLOATING}: pod 10.244.2.10 node2"
     assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(summary))
     assert summary[-1] == "3 nodes: 1 to change, 1 unchanged, 1 failed"
     assert '"nodenet_review_failed_hosts": 1' in run.stdout
