@@ -150,7 +150,8 @@ def test_a_window_with_six_edits_has_short_lines(window):
           for edit in ("10.245.0.0/16: masqueraded → not masqueraded on", "10.246.0.0/16 is removed from")
           for effect in (unanswered, lost)),
         ("blocked range 198.51.100.128/25 is removed from node[1-3]", False),
-        (f"floating IP {FLOATING}: node1 → node2. nothing on the nodes routes it to node2. Check that the "
+        (f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10. "
+         "nothing on the nodes routes it to node2. Check that the "
          "network does", False),
         ("pool 10.247.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside",
          False)]

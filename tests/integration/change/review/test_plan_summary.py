@@ -134,7 +134,8 @@ def test_three_jobs_in_one_window(window):
     assert lines == [
         ("blocked range 203.0.113.0/24 is added on node[1-3]; forwarded traffic to it is dropped, so pods and clients "
          "outside fail", True),
-        ("floating IP 198.51.100.10: node1 → node2. nothing on the nodes routes it to node2. Check that the "
+        ("floating IP 198.51.100.10: node1 → node2, pod 10.244.2.10. "
+         "nothing on the nodes routes it to node2. Check that the "
          "network does", False),
         ("pool 10.245.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside. "
          "it is outside kube-proxy's cluster CIDR 10.244.0.0/16, so Services treat its pods as external clients. "
@@ -154,16 +155,17 @@ def test_three_jobs_in_one_window(window):
 @pytest.mark.slow
 def test_a_floating_ip_is_checked_across_the_fleet(window):
     assert window.plan(["node1", "node2"]) == [
-        (f"floating IP {FLOATING} is added on node2. 2 nodes will have it: node[1-2]", False)]
+        (f"floating IP {FLOATING} is added: pod 10.244.2.10 on node2. 2 nodes will have it: node[1-2]", False)]
     assert window.plan([]) == [
         (f"floating IP {FLOATING} is removed from node1; {LOST}. no node of this plan will have it", True)]
     third = window.fleet.nodes["node3"]
     third.ip("route", "add", FLOATING, "via", "192.0.2.11")
     assert window.plan(["node2"]) == [
-        (f"floating IP {FLOATING}: node1 → node2; {LOST} on node1. the route on node3 leads it to node1", True)]
+        (f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10; "
+         f"{LOST} on node1. the route on node3 leads it to node1", True)]
     third.ip("route", "replace", FLOATING, "via", "192.0.2.12")
-    assert window.plan(["node2"]) == [(f"floating IP {FLOATING}: node1 → node2. nothing shows that a pod has the "
-                                       "address 10.244.2.10. Check that one does", False)]
+    assert window.plan(["node2"]) == [(f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10. nothing shows "
+                                       "that a pod has the address 10.244.2.10. Check that one does", False)]
     assert window.plan(["node1"]) == []
 
 
@@ -171,7 +173,7 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
 def test_a_floating_ip_on_nodes_with_many_routes(window):
     routes = "".join(f"route add 172.16.{number // 250}.{number % 250} via 192.0.2.1\n" for number in range(1001))
     second, third = window.fleet.nodes["node2"], window.fleet.nodes["node3"]
-    moves = f"floating IP {FLOATING}: node1 → node2; {LOST} on node1"
+    moves = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10; {LOST} on node1"
     for host in (second, third):
         host.exec("ip", "-batch", "-", text=f"{routes}route add {FLOATING} via 192.0.2.11\n")
     assert window.plan(["node2"]) == [(f"{moves}. the route on node2 leads it to node1", True)]
