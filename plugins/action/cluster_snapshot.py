@@ -125,7 +125,7 @@ class ActionModule(ActionBase):
                 "changes": changes, "notes": guards.notes, "workloads": workloads}
 
     def _pod_directory(self, options: dict[str, Any], source: str, items: list[Any],
-                   listings: dict[str, Listing]) -> tuple[PodDirectory, list[Any]]:
+                       listings: dict[str, Listing]) -> tuple[PodDirectory, list[Any]]:
         """Return the index, and the objects for the snapshot. These are the same whichever hosts have mappings."""
         if sha256_in_name(source):
             return saved_pod_directory(source), items
