@@ -43,7 +43,7 @@ def _last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions
     with suppress(NetfilterError, ValueError, KeyError, OSError):
         stored = last_configuration(state_dir, definition.name)
         if params := other_readable_params(replace(task, cluster=None), stored):
-            result, context = check_again(definition, params, state_dir)
+            result, context = check_again(definition, {**params, "lock_timeout": task.lock_timeout}, state_dir)
             return [change.after for change in run_plan(result.plans, context).rules_changes()]
     return []
 
