@@ -64,5 +64,5 @@ def unseen_moves(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earli
     """Return the host of each floating IP that leaves the tested Nodes, and that another Node will have."""
     before, after = ({address for name in tested if name in side for address in side[name].floating_ips}
                      for side in (earlier, present))
-    return {address: node.host for node in present.values() for address in node.floating_ips
-            if address in before - after}
+    leaving = before - after
+    return {address: node.host for node in present.values() for address in node.floating_ips if address in leaving}
