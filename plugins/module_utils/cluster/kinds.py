@@ -9,7 +9,7 @@ stand for empty lists of the API, and for kinds of which ``select`` or the reduc
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ..netfilter.errors import NetfilterError
@@ -94,7 +94,11 @@ def describe_missing(source: str, missing: Sequence[str], items: Iterable[Any] =
     return text
 
 
+def follows_pod(mapping: Mapping[str, Any]) -> bool:
+    """Return whether an entry of the option ``mappings`` names a pod instead of an address."""
+    return mapping.get("internal") is None and bool(mapping.get("endpoint"))
+
+
 def names_of_pods(mappings: object) -> list[str]:
     """Return the names for which the option ``mappings`` needs Pods. It need not be valid."""
-    return [str(entry["endpoint"]) for entry in mappings_among(mappings)
-            if entry.get("internal") is None and entry.get("endpoint")]
+    return [str(entry["endpoint"]) for entry in mappings_among(mappings) if follows_pod(entry)]

@@ -28,3 +28,18 @@ def mapping_in(parent: Mapping[str, Any], key: str) -> dict[str, Any]:
 def mappings_among(values: Any) -> list[dict[str, Any]]:
     """Return the mappings in a list."""
     return [value for value in values if isinstance(value, dict)] if isinstance(values, list) else []
+
+
+def list_or_empty(value: object) -> list[Any]:
+    """Return a value that is a list; empty if it is missing."""
+    return value if isinstance(value, list) else []
+
+
+def namespace_of(item: Mapping[str, Any]) -> str:
+    """Return the namespace of an object."""
+    return str(value_at(item, "metadata", "namespace") or "default")
+
+
+def namespaced_name(item: Mapping[str, Any]) -> str:
+    """Return NAMESPACE/NAME of an object."""
+    return f"{namespace_of(item)}/{value_at(item, 'metadata', 'name')}"

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ...cluster.fields import FieldReader, KubernetesObject, ObjectError, flatten_lists, is_name
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION
+from ...cluster.kinds import follows_pod
 from ...messages import one_line
 from ...netfilter.rules.addresses import Address, parse_address, parse_network
 from ..fields import read_address, read_objects
@@ -59,7 +60,7 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
         item = FieldReader(place, raw, warnings)
         # Only the entries that a node records have the last key.
         item.reject_unknown_keys(("external", "internal", "endpoint", "is_named"))
-        if raw.get("internal") is None and raw.get("endpoint"):
+        if follows_pod(raw):
             continue
         external = read_address(item, "external", raw.get("external"))
         if raw.get("internal") is None:
@@ -79,7 +80,7 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
 def named_mappings(raws: Iterable[object], warnings: list[str]) -> Iterator[NamedMapping]:
     """Yield the mappings that only name their pod. Raises :class:`ObjectError`."""
     for place, raw in flatten_lists("mappings", raws):
-        if raw.get("internal") is None and raw.get("endpoint"):
+        if follows_pod(raw):
             item = FieldReader(place, raw, warnings)
             namespace, _slash, name = item.text(raw, "endpoint", "endpoint").partition("/")
             if not (is_name(namespace) and is_name(name)):

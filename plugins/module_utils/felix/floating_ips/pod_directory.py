@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from ...cluster.fields import KubernetesObject, ObjectError
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
 from ...cluster.kinds import FROM_EMPTY_LIST
-from ...cluster.lenient import mapping_in, mappings_among, value_at
+from ...cluster.lenient import list_or_empty, mapping_in, mappings_among, namespace_of, namespaced_name, value_at
 from ...netfilter.model import IPV4, IPV6
 from ...netfilter.rules.addresses import parse_address
 from .objects import internal_addresses
@@ -61,14 +61,14 @@ class PodDirectory(NamedTuple):
         kinds = defaultdict(list)
         for item in mappings_among(list(items)):
             kinds[str(item.get("kind"))].append(item)
-        pods = {_name_of(pod): location_of(pod) for pod in kinds["Pod"]}
+        pods = {namespaced_name(pod): location_of(pod) for pod in kinds["Pod"]}
         of_nodes = _addresses(entry.get("address") for node in kinds["Node"]
                               for entry in mappings_among(value_at(node, "status", "addresses")))
         others = sorted(of_nodes | _addresses(text for item in kinds["WorkloadEndpoint"]
-                                              for text in _as_list(value_at(item, "spec", "ipNetworks"))))
+                                              for text in list_or_empty(value_at(item, "spec", "ipNetworks"))))
         if has_all:
             return cls(pods, (), True, others)
-        namespaces = {_namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
+        namespaces = {namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
         taken = of_nodes.union(*(pod.addresses.values() for pod in pods.values()))
         of_endpoints = _endpoint_pods(kinds["EndpointSlice"], taken, namespaces)
         return cls({**of_endpoints, **pods}, sorted(namespaces), _has_all(kinds, namespaces, of_endpoints), others)
@@ -105,7 +105,8 @@ def _has_all(kinds: Mapping[str, Sequence[Any]], namespaces: set[str], of_endpoi
     needed = {name.partition("/")[0] for name in of_endpoints}
     if len(namespaces) == 1:
         # The Service of the API server needs no Pod.
-        needed.update(_namespace_of(item) for item in kinds["Service"] if _name_of(item) != "default/kubernetes")
+        needed.update(namespace_of(item) for item in kinds["Service"]
+                      if namespaced_name(item) != "default/kubernetes")
     has_empty_list = any(value_at(marker, "metadata", "name") == "Pod" and marker.get(FROM_EMPTY_LIST)
                          for marker in kinds[MARKER_KIND])
     return bool(namespaces or has_empty_list) and needed <= namespaces
@@ -124,7 +125,7 @@ def _endpoint_pods(slices: Iterable[Any], taken: set[str], namespaces: set[str])
         for endpoint in mappings_among(item.get("endpoints")):
             target = mapping_in(endpoint, "targetRef")
             if target.get("kind") == "Pod":
-                by_pod[f"{target.get('namespace') or _namespace_of(item)}/{target.get('name')}"].append(endpoint)
+                by_pod[f"{target.get('namespace') or namespace_of(item)}/{target.get('name')}"].append(endpoint)
     return {name: _of_endpoints(endpoints, taken, name.partition("/")[0] in namespaces)
             for name, endpoints in by_pod.items()}
 
@@ -134,7 +135,8 @@ def _of_endpoints(endpoints: Sequence[Any], taken: set[str], has_pods: bool) -> 
     current = [endpoint for endpoint in endpoints if not value_at(endpoint, "conditions", "terminating")]
     if not (current or has_pods):
         current = list(endpoints)
-    addresses = _addresses(text for endpoint in current for text in _as_list(endpoint.get("addresses"))[:1]) - taken
+    addresses = _addresses(text for endpoint in current
+                           for text in list_or_empty(endpoint.get("addresses"))[:1]) - taken
     if not addresses:
         return PodLocation()
     node, *other_nodes = {str(endpoint.get("nodeName") or "") for endpoint in current}
@@ -150,15 +152,3 @@ def _addresses(texts: Iterable[object]) -> set[str]:
         with suppress(ValueError):
             addresses.add(parse_address(str(text).partition("/")[0]).text)
     return addresses
-
-
-def _as_list(value: object) -> list[Any]:
-    return value if isinstance(value, list) else []
-
-
-def _namespace_of(item: Mapping[str, Any]) -> str:
-    return str(value_at(item, "metadata", "namespace") or "default")
-
-
-def _name_of(item: Mapping[str, Any]) -> str:
-    return f"{_namespace_of(item)}/{value_at(item, 'metadata', 'name')}"

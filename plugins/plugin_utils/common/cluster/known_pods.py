@@ -17,7 +17,14 @@ from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.kinds import kinds_read
-from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
+from ....module_utils.cluster.lenient import (
+    list_or_empty,
+    mapping_in,
+    mappings_among,
+    namespace_of,
+    namespaced_name,
+    value_at,
+)
 from ..host_notes import HostNotes
 
 _MANAGED_BY, _SLICE_CONTROLLER = "endpointslice.kubernetes.io/managed-by", "endpointslice-controller.k8s.io"
@@ -56,7 +63,7 @@ class KnownPods:
     def are_all(self) -> bool:
         """Whether the objects have the Pods of all namespaces."""
         # The Service of the API server needs no Pod.
-        with_services = {_namespace(service) for service in self._of_kind("Service")
+        with_services = {namespace_of(service) for service in self._of_kind("Service")
                          if value_at(service, "metadata", "name") != "kubernetes"}
         if not self._pods or (len(self._pods) == 1 and with_services - self._pods.keys()):
             return False
@@ -69,8 +76,7 @@ class KnownPods:
         for text, node in self._address_texts():
             with suppress(ValueError):
                 nodes[str(ip_address(str(text).partition("/")[0]))] = str(node or "")
-        by_name = {f"{_namespace(pod)}/{value_at(pod, 'metadata', 'name')}": _running_addresses(pod)
-                   for pod in self._of_kind("Pod")}
+        by_name = {namespaced_name(pod): _running_addresses(pod) for pod in self._of_kind("Pod")}
         return PodAddresses(nodes, self.are_all, by_name)
 
     def client_names(self) -> Iterator[tuple[str, str]]:
@@ -78,10 +84,10 @@ class KnownPods:
         for item in self._of_kind("EndpointSlice"):
             for endpoint in mappings_among(item.get("endpoints")):
                 if value_at(endpoint, "targetRef", "kind") == "Pod":
-                    name = f"{_namespace(item)}/{value_at(endpoint, 'targetRef', 'name')}"
-                    yield from ((str(address), name) for address in _list(endpoint.get("addresses")))
+                    name = f"{namespace_of(item)}/{value_at(endpoint, 'targetRef', 'name')}"
+                    yield from ((str(address), name) for address in list_or_empty(endpoint.get("addresses")))
         for pod in self._of_kind("Pod"):
-            name = f"{_namespace(pod)}/{value_at(pod, 'metadata', 'name')}"
+            name = namespaced_name(pod)
             yield from ((address, name) for address in _running_addresses(pod))
         for node in self._of_kind("Node"):
             for entry in mappings_among(value_at(node, "status", "addresses")):
@@ -90,10 +96,10 @@ class KnownPods:
     def _address_texts(self) -> Iterator[tuple[object, object]]:
         for item in self._of_kind("EndpointSlice"):
             for endpoint in mappings_among(item.get("endpoints")):
-                yield from ((address, "") for address in _list(endpoint.get("addresses")))
+                yield from ((address, "") for address in list_or_empty(endpoint.get("addresses")))
         for item in self._of_kind("WorkloadEndpoint"):
             spec = mapping_in(item, "spec")
-            yield from ((network, spec.get("node")) for network in _list(spec.get("ipNetworks")))
+            yield from ((network, spec.get("node")) for network in list_or_empty(spec.get("ipNetworks")))
         for pod in self._of_kind("Pod"):
             spec = mapping_in(pod, "spec")
             if not spec.get("hostNetwork"):
@@ -110,12 +116,12 @@ class KnownPods:
     def _pods(self) -> dict[str, list[dict[str, Any]]]:
         by_namespace = defaultdict(list)
         for pod in self._of_kind("Pod"):
-            by_namespace[_namespace(pod)].append(pod)
+            by_namespace[namespace_of(pod)].append(pod)
         return dict(by_namespace)
 
     @cached_property
     def _namespaces_with_endpoints(self) -> set[str]:
-        return {_namespace(item) for item in self._of_kind("EndpointSlice")
+        return {namespace_of(item) for item in self._of_kind("EndpointSlice")
                 if item.get("endpoints") and value_at(item, "metadata", "labels", _MANAGED_BY) == _SLICE_CONTROLLER}
 
 
@@ -125,14 +131,6 @@ def _running_addresses(pod: dict[str, Any]) -> list[str]:
         return []
     texts = [status.get("podIP"), *(entry.get("ip") for entry in mappings_among(status.get("podIPs")))]
     return list(dict.fromkeys(text for text in texts if text and isinstance(text, str)))
-
-
-def _namespace(item: dict[str, Any]) -> str:
-    return str(value_at(item, "metadata", "namespace") or "default")
-
-
-def _list(value: Any) -> list[Any]:
-    return value if isinstance(value, list) else []
 
 
 def note_pod_addresses(sha256: str, items: Sequence[Any]) -> None:
