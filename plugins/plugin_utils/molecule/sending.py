@@ -55,6 +55,7 @@ def _start_servers(plan: Plan, containers: Containers, cleanup: ExitStack) -> se
 
 def _adapt_to_programs(plan: Plan, in_use: set[str]) -> None:
     """A program such as sshd accepts a connection, but does not say whom it has seen."""
+    hosts = {check.host for check in plan.checks.all}
     for check in list(plan.checks.all):
         protocol = check.request["to"].split()[0]
         if in_use.isdisjoint(f"{protocol} {server}" for server in check.servers):
@@ -66,8 +67,9 @@ def _adapt_to_programs(plan: Plan, in_use: set[str]) -> None:
         else:
             plan.checks.all.remove(check)
             plan.checks.left_out["UDP ports on which a program of the container listens"].add(check.subject)
-    if not plan.checks.all:
-        raise ScenarioError(f"there is nothing to test, because programs listen on {first_names(sorted(in_use))}")
+    if untested := sorted(hosts - {check.host for check in plan.checks.all}):
+        raise ScenarioError(f"there is nothing to test on {first_names(untested)}, because programs listen on "
+                            f"{first_names(sorted(in_use))}")
 
 
 def _send(containers: Containers, sender: str, checks: Sequence[Check]) -> Iterator[tuple[Check, str]]:

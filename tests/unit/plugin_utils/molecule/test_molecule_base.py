@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.earlier imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import find_nodes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import failures, make_plan, summary
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.sending import _adapt_to_programs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
 from support.harness.ci_jobs import commit, git
@@ -67,6 +68,16 @@ def test_an_endpoint_on_the_host_network_is_tested_or_named():
     hosts = {host: {TRAITS: {}} for host in HOSTS}
     assert "node5" in [node.host for node in make_plan(items, hosts, Settings()).nodes]
     assert "default/web on node5" in "".join(summary(make_plan(items, hosts, Settings(hosts=["node1"]))))
+
+
+def test_a_node_whose_only_port_belongs_to_a_program_does_not_pass():
+    ports = [{"name": "ntp", "protocol": "UDP", "port": 123}]
+    ntp, servers = service(), endpoint_slice(endpoint("192.0.2.1", node="node1"), endpoint("192.0.2.2", node="node2"))
+    ntp["spec"].update(ports=ports, internalTrafficPolicy="Local")
+    plan = make_plan([*ITEMS[:5], ntp, {**servers, "ports": ports}], {"node1": {}, "node2": {}},
+                     Settings(hosts=["node1", "node2"]))
+    with pytest.raises(ScenarioError, match="nothing to test on node2, because .* udp 192.0.2.2 123"):
+        _adapt_to_programs(plan, {"udp 192.0.2.2 123"})
 
 
 def test_failures_with_one_cause_stand_once():
