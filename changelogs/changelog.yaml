@@ -1105,6 +1105,8 @@ releases:
         - Change windows - A pinned ``apply`` stops if it lacks ``nodenet_strict``,
           a probe or a setting of the guard that the play of the review had. Move
           these variables to the inventory.
+        - Molecule - A task of your playbook now fails after 30 minutes. Give a longer
+          one the keyword ``timeout``.
       bugfixes:
         - Change windows - A failed probe shows its real error, and names the proxy
           that it has used.
@@ -1207,9 +1209,10 @@ releases:
       - excuses.yml
       - exit-hook.yml
       - named-pods.yml
+      - task-limit.yml
       - transition.yml
       - trials.yml
       - upkeep-agent.yml
       - upkeep-rules.yml
       - upkeep.yml
-    release_date: '2027-01-02'
+    release_date: '2027-01-03'

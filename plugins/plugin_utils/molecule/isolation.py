@@ -35,6 +35,8 @@ _KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "A
 #: The settings that say where the repository has its code, each with its usual directory.
 _SEARCH_PATHS = {"roles_path": "roles", **{name: name for name in (
     "library", "module_utils", "action_plugins", "filter_plugins", "lookup_plugins", "test_plugins", "vars_plugins")}}
+#: Seconds for a task of the user's playbook. The playbooks of the collection have their own limit.
+_TASK_TIME_LIMIT = 1800
 _NO_TEST_TAGS = ("molecule-notest", "notest")
 #: Variables of the user that describe real machines, or that protect real traffic. docs/molecule.md lists them.
 _REPLACED: dict[str, Any] = {
@@ -64,9 +66,10 @@ def environment(project: Path) -> dict[str, str]:
 
 
 def repository_environment(project: Path, settings: Settings) -> dict[str, str]:
-    """Return the variables with which Ansible finds the repository's roles and plugins. Raises ``ValueError``."""
+    """Return the variables with which Ansible runs the repository's playbook and roles. Raises ``ValueError``."""
     variables = {"ANSIBLE_GATHERING": "implicit"}
     if settings.playbook:
+        variables["ANSIBLE_TASK_TIMEOUT"] = str(_TASK_TIME_LIMIT)
         # One playbook can serve inventories with different groups.
         variables["ANSIBLE_HOST_PATTERN_MISMATCH"] = "warning"
         variables["ANSIBLE_COLLECTIONS_PATH"] = os.pathsep.join(

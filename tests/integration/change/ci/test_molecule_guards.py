@@ -163,6 +163,13 @@ def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_
 
 
 @pytest.mark.slow
+def test_a_task_of_the_playbook_has_a_time_limit_unless_it_sets_its_own(tmp_path, monkeypatch):
+    monkeypatch.setitem(repository_environment.__globals__, "_TASK_TIME_LIMIT", 2)
+    done = converge(tmp_path, [{"tasks": [{"pause": {"seconds": 3}, "timeout": 60}, {"pause": {"seconds": 30}}]}])
+    assert "ok=1 " in done.stdout and "failed=1 " in done.stdout, done.stdout
+
+
+@pytest.mark.slow
 def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     ssh = "timeout 5 ssh -F /dev/null -o ProxyCommand=false -S stand-in node-1 true || true"
