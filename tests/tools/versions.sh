@@ -77,7 +77,7 @@ test_oldest_ansible() (
     cd "$top/tests/integration"
     pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py change/window/test_fleet_ci.py \
         change/input/test_inventory.py \
-        change/window/test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
+        change/window/test_fleet_apply.py::test_plan_apply_roll_back_and_remove \
         change/window/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
         diagnose/explain/test_explain.py::test_the_playbook_with_live_nodes \
         diagnose/explain/test_explain.py::test_the_playbook_with_unreachable_and_saved_nodes \

@@ -140,3 +140,10 @@ def test_ci_refuses_an_unknown_argument() -> None:
     done = subprocess.run([TOP / ".ci/run", "--list", "2026-03-01"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
     assert "not 2026-03-01" in done.stderr
+
+
+def test_the_tests_that_make_versions_names_exist():
+    named = re.findall(r"(\w+/test_\w+\.py)(?:::(\w+))?", (TOP / "tests/tools/versions.sh").read_text())
+    files = {f"{path.parent.name}/{path.name}": path for path in (TOP / "tests").rglob("test_*.py")}
+    assert named and not [(file, function) for file, function in named
+                          if file not in files or (function and f"def {function}(" not in files[file].read_text())]
