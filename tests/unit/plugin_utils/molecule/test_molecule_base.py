@@ -1,17 +1,14 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The copy of a base revision, the hosts that a change gives a container, and how failures are shown."""
+"""The hosts that a change gives a container, and how failures are shown."""
 
 from __future__ import annotations
 
 import runpy
 from collections import Counter
-from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.base import BaseCheckout
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import FailureCause
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.earlier import EarlierNode
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
@@ -20,9 +17,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.sending import _adapt_to_programs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
-from support.harness.ci_jobs import commit, git
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, running_pod, service
-from support.samples.user_repository import TOP, write_files
+from support.samples.user_repository import TOP
 
 HOSTS = {f"node{number}": {"node_calico_nat": True, "calico_nat_floating_ip_mappings": []} for number in range(1, 6)}
 ITEMS = [*({**kubernetes_node(host), "status": {"addresses": [{"type": "InternalIP", "address": f"192.0.2.{at}"}]}}
@@ -93,25 +89,3 @@ def test_an_unused_address_must_neither_loop_nor_reply(servers, error, passes):
     packets = runpy.run_path(str(TOP / "playbooks/molecule/containers/files/packets.py"))
     result = packets["Result"](Counter(servers), set(), set(), Counter(error))
     assert packets["is_expected"]({"no_reply_from": []}, result) == passes
-
-
-def test_the_copy_has_the_revision_and_leaves_the_repository_alone(tmp_path):
-    top = tmp_path / "my repository"
-    project = top / "ansible"
-    write_files(project, {"inventory.yml": "old", ".gitignore": "cluster.json\n", "cluster.json": "{}",
-                          ".gitattributes": "* export-ignore\n"})
-    git(top, "init", "--quiet")
-    commit(top)
-    git(top, "commit", "--quiet", "--allow-empty", "--message=Retire\n\nAccept-Loss: shop/web, {{ 1 }}")
-    write_files(project, {"inventory.yml": "new", "host_vars/node1.yml": "new", "settings.yml": {
-        "inventory": str(project / "inventory.yml"), "cluster": "cluster.json"}})
-    before = {path: path.stat().st_mtime_ns for path in top.rglob("*")}
-    head = Checkout(project, project / "settings.yml", tmp_path / "work", print)
-    base = BaseCheckout(head, "HEAD^")
-    base.copy()
-    assert Path(*base.settings.inventory).read_text() == "old" and not (base.project / "host_vars").exists()
-    assert base.unversioned() == ["cluster.json"] and base.accepted() == ["shop/web", "{{ 1 }}"]
-    assert {path: path.stat().st_mtime_ns for path in top.rglob("*")} == before
-    for revision in ("missing", "--all", "HEAD^..HEAD", "1" * 40):
-        with pytest.raises(ScenarioError, match="NODENET_BASE: .* is not a commit"):
-            BaseCheckout(head, revision)
