@@ -112,7 +112,7 @@ FILES: dict[str, dict[str, Any]] = {
         {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "pods"},
          "spec": {"cidr": "10.244.0.0/16", "natOutgoing": True}}]},
     "pods.json": {"kind": "List", "items": [
-        {"kind": "Pod", "metadata": {"name": "web", "namespace": "default", "annotations": {
+        {"kind": "Pod", "metadata": {"name": "web-1", "namespace": "default", "annotations": {
             "cni.projectcalico.org/floatingIPs": '["198.51.100.10"]'}},
          "spec": {"nodeName": "node-1"}, "status": {"podIPs": [{"ip": "10.244.1.5"}]}}]},
     "bgpconfigurations.json": {"kind": "List", "items": [
