@@ -19,7 +19,7 @@ RANGES = {"apiVersion": "crd.projectcalico.org/v1", "kind": "BGPConfiguration", 
 WITHOUT_CALICO = {path: kind for path, kind in PATHS.items() if "calico" not in path}
 
 
-def run(agent, module, objects=EXPORT, **options):
+def run(agent, module, objects=tuple(EXPORT), **options):
     export = agent.folder.parent / "export.json"
     export.write_text(json.dumps({"kind": "List", "items": objects}))
     result = agent.node.module(module=module, cluster=str(export), remote_src=True, node_name="node-1",

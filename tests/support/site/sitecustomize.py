@@ -38,4 +38,4 @@ if not os.environ.get("NODENET_NO_PATCHES"):
     # Imports create many objects and no garbage.
     gc.set_threshold(100_000)
 
-    import compile_cache  # noqa: F401
+    import compile_cache  # noqa: F401  # pylint: disable=unused-import

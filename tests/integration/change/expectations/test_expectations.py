@@ -65,10 +65,10 @@ class Reviews:
             if number < 3:
                 ForkedModules(host, options(f"node{number}")).results(check=False)
 
-    def review(self, expect=LIST, **changes_by_host):
+    def review(self, expect=tuple(LIST), **changes_by_host):
         folder = next(self._folders)
         for host, changes in changes_by_host.items():
-            modules = ForkedModules(self.nodes[host], options(host, **changes), expect)
+            modules = ForkedModules(self.nodes[host], options(host, **changes), list(expect))
             results = modules.results(check=True)
             record_plan(NodePlan(results, modules.outlook(results, is_gate=True)), folder, host, Gate())
         fleet = read_fleet(folder, changes_by_host, {}, has_all_hosts=True)

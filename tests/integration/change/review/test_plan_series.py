@@ -27,7 +27,7 @@ ORDER = [EntryKind.DRIFT, EntryKind.OPTION, EntryKind.SERVICE, EntryKind.POOL, E
 
 
 def differing(before, after, only_losses=False):
-    return before.keys() - after.keys() if only_losses else {attempt for attempt, _ in before.items() ^ after.items()}
+    return before.keys() - after.keys() if only_losses else set(dict(before.items() ^ after.items()))
 
 
 @pytest.mark.slow
@@ -72,5 +72,5 @@ def test_each_effect_appears_when_its_edit_is_written(seed, tmp_path):
                     if own and own.isdisjoint(differing(before, after, line.is_loss)):
                         # Another edit can hide the effect in this order. Then it must appear with this edit alone.
                         assert entry.kind != EntryKind.DRIFT and own & differing(
-                            written(old), written(taken_back(entry, new, old)), line.is_loss), (
+                            written(old), written(taken_back(entry, old=new, new=old)), line.is_loss), (
                             f"{entry.title} does not cause: {target}: {line.text}\n{report}")
