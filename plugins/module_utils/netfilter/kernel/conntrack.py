@@ -71,7 +71,7 @@ class FlowSelector(NamedTuple):
             is_dead = not flow.answered and flow.reply_destination == flow.source
         if not self.masquerading or flow.protocol != UDP or not is_dead:
             return False
-        pools, excluded = self.masquerading
+        pools, excluded = self.masquerading  # pylint: disable=unpacking-non-sequence
         return _is_in(flow.source[0], pools) and not _is_in(flow.reply_source[0], excluded)
 
     @property

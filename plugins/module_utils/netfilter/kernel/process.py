@@ -138,6 +138,7 @@ def start_detached(argv: Sequence[str], log: str) -> None:
     try:
         with open(log, "ab", opener=lambda path, flags: os.open(path, flags, 0o600)) as output:
             # Nobody waits for the process. When this process ends, init becomes its parent.
+            # pylint: disable-next=ansible-bad-function
             subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, cwd="/",
                              env=dict(os.environ, LC_ALL="C", PATH=search_path()), start_new_session=True)
     except OSError as error:

@@ -134,7 +134,7 @@ class Branch(NamedTuple):
         """Return all recorded steps, the first one first."""
         steps, rest = [], self.steps
         while rest:
-            step, rest = rest
+            step, rest = rest  # pylint: disable=unpacking-non-sequence
             steps.append(step)
         return steps[::-1]
 
