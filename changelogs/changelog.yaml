@@ -1216,3 +1216,10 @@ releases:
       - upkeep-rules.yml
       - upkeep.yml
     release_date: '2027-01-03'
+  0.11.0:
+    changes:
+      release_summary: The role runs the whole rollout in one play, and ends with
+        one result.
+    fragments:
+      - 0.11.0.yml
+    release_date: '2027-01-03'
