@@ -72,14 +72,10 @@
   gather_facts: false
   become: true
   max_fail_percentage: 0
-  serial: "{{ query('nodenet_variable', 'nodenet_serial')[0] }}"
+  serial: "{{ query('nodenet_variable', 'fleet_batch_sizes')[0] }}"
   vars:
     <<: *variables
     fleet_hosts: "{{ query('nodenet_variable', 'fleet_order')[0] }}"
-    fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
-    fleet_run_id: "{{ fleet_snapshot.run_id }}"
-    fleet_is_armed: "{{ fleet_written.armed | default('') == fleet_run_id }}"
-    fleet_is_confirmed: "{{ fleet_confirmation.guard.run_id | default('') == fleet_run_id }}"
     # A lost connection fails the task, so that the node is rolled back.
     fleet_applying: true
   tasks:
@@ -98,8 +94,4 @@
     - name: Record the outcome, and stop if a node failed
       nodenet_outcome:
         changes: "{{ fleet_written.changes | default([]) if fleet_decision.changes | default([]) else [] }}"
-        failure: "{{ fleet_failure | default({}) }}"
-        rollback: "{{ fleet_rollback if fleet_failure is defined else {} }}"
-        is_armed: "{{ fleet_is_armed }}"
-        is_confirmed: "{{ fleet_is_confirmed }}"
       any_errors_fatal: true

@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
     OF_APPLY,
     ReviewStore,
+    VerdictNotes,
     read_records,
     save_record,
 )
@@ -31,8 +32,12 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusa
     with_advice,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import canary_first
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import (
+    guard_problem,
+    with_earlier_runs,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import batches_of, limits_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
@@ -66,27 +71,37 @@ class ActionModule(Step):
 
     def _compare(self, cluster: str, judges_losses: bool) -> HostChanges:
         modules, window = NodeModules(self, self.variables, cluster), Window.of_host(self.host)
+        modules.counts_triable = window.tries_connections
         plan, failure = check_node(modules, window, judges_losses)
         if failure:
             return HostChanges(self.host, error=error_of(failure), is_unreachable=bool(failure.get("unreachable_node")))
-        if not (judges_losses and plan.results):
+        # Arming rolls back a guard that has expired.
+        can_go_on = self._task.check_mode or modules.record.other_guard.get("is_expired")
+        if not can_go_on and (problem := guard_problem(modules)):
+            return HostChanges(self.host, error=problem)
+        if not plan.results:
             return HostChanges(self.host)
-        if plan.outlook:
+        if judges_losses and plan.outlook:
             plan = plan._replace(results=modules.with_causes(*plan))
-        return plan.record(self.host, modules.gate, window.shown_losses(self.host))
+        return with_earlier_runs(modules, plan.record(self.host, modules.gate, window.shown_losses(self.host)))
 
     def _judge_all(self, judges_losses: bool) -> dict[str, Any]:
         hosts = self.variables.get("ansible_play_hosts_all")
         records = read_records(OF_APPLY, sorted(hosts))
         passed = [record for record in records.values() if not record.error]
-        fleet = _judge_losses(hosts, passed) if judges_losses else Fleet()
+        fleet = _judge_losses(passed) if judges_losses else Fleet()
         losses = _refusals(fleet)
         groups: dict[tuple[str, str], list[str]] = {}
         for host in hosts:
             outcome = Outcome(outcomes.REFUSED, losses[host]) if host in losses else _outcome(records.get(host))
             if outcome.details:
                 groups.setdefault(outcome, []).append(host)
+        for warning in dict.fromkeys(warning for record in passed for warning in record.warnings):
+            Display().warning(printable(warning))
         if not groups:
+            limits = limits_of(Window.of_host(self.host), self.variables, self._task)
+            with ReviewStore.locked() as store:
+                store.batches = batches_of(hosts, records, VerdictNotes.of(fleet.verdict).moves.values(), limits)
             return {}
         stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
         message = _message(groups, stopped, has_only_losses=losses.keys() == stopped.keys())
@@ -116,14 +131,12 @@ def _refusals(fleet: Fleet) -> dict[str, str]:
             for host in refusing}
 
 
-def _judge_losses(hosts: list[str], records: list[HostChanges]) -> Fleet:
+def _judge_losses(records: list[HostChanges]) -> Fleet:
     """Return the verdict with its summary. Note the floating IPs that move, for the check before each batch."""
     fleet = judge_fleet(records)
     with ReviewStore.locked() as store:
         store.taken_over = sorted(fleet.verdict.taken_over)
-        store.note_exemptions(fleet.verdict)
-        store.order = canary_first(hosts, [record for record in records
-                                           if Window.of_host(record.host).tries_connections])
+        store.note_exemptions(VerdictNotes.of(fleet.verdict))
     for warning in unused_warnings(fleet.verdict):
         Display().warning(printable(warning))
     lines = terminal_lines([entry for entry in fleet.entries if entry.is_accepted or entry.kind in OF_EXPECTATIONS])

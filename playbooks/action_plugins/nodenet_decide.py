@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import (
     NodeModules,
@@ -17,8 +18,12 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import demands_of_check
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import note_guard
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import check_and_approve
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import (
+    guard_problem,
+    marks_of,
+    rollback_warnings,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import begin_write
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
@@ -52,16 +57,17 @@ class ActionModule(Step):
         plan, failure = check_and_approve(modules, window)
         record, results = modules.record, plan.results
         changes = [name for name, result in results.items() if result.get("changed")]
-        # The rules may be right only until the guard of another run expires. Arming finds that guard, too.
-        may_be_guarded = window.has_guard and not changes
-        if not failure and (may_be_guarded or arguments["selects_objects"]):
-            failure = _check_status(self.host, modules, may_be_guarded, arguments["selects_objects"])
-        if failure or changes:
-            record.results = {}
+        # Arming finds the guard of another run, too, and rolls it back if it has expired.
+        if not (failure or (changes and window.has_guard)) and (problem := guard_problem(modules)):
+            failure = {"failed": True, "msg": problem}
+        if not failure and arguments["selects_objects"]:
+            failure = _warn_if_followed(modules)
         record.save()
         if failure:
             return failure
         found = plan.record(self.host, modules.gate) if changes else HostChanges(self.host)
+        for warning in rollback_warnings(arguments["dir"], marks_of(found.modules)):
+            Display().warning(printable(warning))
         begun = begin_write(modules, window, found._replace(sent=modules.sent), arguments["run_id"], arguments["dir"])
         if begun.get("failed"):
             return begun
@@ -69,15 +75,11 @@ class ActionModule(Step):
         return {**task_result(results, modules.facts), **begun, "python": python}
 
 
-def _check_status(host: str, modules: NodeModules, refuses_guard: bool, selects_objects: bool) -> dict[str, Any] | None:
+def _warn_if_followed(modules: NodeModules) -> dict[str, Any] | None:
+    """Return the result of a failed task if the status of the node cannot be read."""
     result = modules.guard_status()
     if result.get("failed"):
         return failure_of("commit_guard", result)
-    guard = result["status"]["guard"]
-    if selects_objects and result["status"].get("follow"):
+    if result["status"].get("follow"):
         Display().warning(IGNORED_BY_FOLLOW)
-    if guard and refuses_guard:
-        note_guard(host, guard)
-        return {"failed": True, "msg": f"the node has the desired rules, but it is guarded by run {guard['run_id']}. "
-                                       f"Unless that run is confirmed, the node rolls back at {guard['deadline']}"}
     return None

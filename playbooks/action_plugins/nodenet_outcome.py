@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.failure import failed_outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
@@ -18,20 +19,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
 class ActionModule(Step):
     """Return the outcome of a host, and fail if it or another host of the run has failed."""
 
-    ARGUMENTS = {
-        # The modules that have changed rules. The default comes from the results that the roles register.
-        "changes": {"type": "list", "elements": "str"},
-        # The name, the action and the result of the task that has failed.
-        "failure": {"type": "dict", "default": {}},
-        # The result of the rollback after it.
-        "rollback": {"type": "dict", "default": {}},
-        "is_armed": {"type": "bool", "default": False}, "is_confirmed": {"type": "bool", "default": False}}
+    # The modules that have changed rules. For remove, they come from the results that the roles register.
+    ARGUMENTS = {"changes": {"type": "list", "elements": "str"}}
 
-    def step(self, changes: list[str] | None, failure: dict[str, Any], rollback: dict[str, Any], is_armed: bool,
-             is_confirmed: bool) -> dict[str, Any]:
+    def step(self, changes: list[str] | None) -> dict[str, Any]:
         """Return ``outcome``: the result and the details for the table."""
-        if failure:
-            outcome, message = failed_outcome(self.host, failure, rollback, is_armed, is_confirmed)
+        write = HostRecord.read(self.host).write
+        if changes is not None and write.failure:
+            outcome, message = failed_outcome(self.host, write)
             return {"failed": True, "msg": message, "outcome": list(outcome)}
         if changes is None:
             changes = [name for name in MODULE_ORDER

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_pla
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_PLAN, save_record
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import with_earlier_runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
@@ -45,6 +46,6 @@ class ActionModule(Step):
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
             pins = plain(pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan))
             plan = plan._replace(results=modules.with_causes(*plan))
-        save_record(OF_PLAN, plan.record(self.host, modules.gate)._replace(pins=pins))
+        save_record(OF_PLAN, with_earlier_runs(modules, plan.record(self.host, modules.gate)._replace(pins=pins)))
         FINISHED.add(self.host)
         return shown_as_skipped(has_failed)

@@ -10,12 +10,22 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window, checked_windows
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_APPLY, begin_review
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
+    OF_APPLY,
+    ReviewStore,
+    begin_review,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.batches import plan_batches
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import announce_run
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import begin_batch
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import (
+    RunningBatch,
+    forks_of,
+    limits_of,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -52,6 +62,8 @@ class ActionModule(Step):
         result: dict[str, Any] = {"hosts": list(hosts) if hosts[0] in batch and not run else []}
         if playbook != "apply":
             return {**result, "time": time.time()}
+        if not (run or self._task.check_mode):
+            result["result_folder"] = runs.attempts_directory(self.variables, may_create_default=True)
         try:
             if not run:
                 refuse_preview(self.variables)
@@ -71,15 +83,23 @@ class ActionModule(Step):
         if window.is_strict and not snapshot.get("counts", {}).get("Node"):
             Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
         run_id = runs.new_run_id()
+        limits = limits_of(window, self.variables, self._task)
+        # If the next play reads all nodes, it chooses again.
+        batches = plan_batches(list(windows), {}, (), limits)
+        with ReviewStore.locked() as store:
+            store.batches = batches
         if window.has_guard and not self._task.check_mode:
-            announce_run(run_id, window)
+            announce_run(run_id, window.guard_seconds(RunningBatch(max(batches, key=len), limits.forks).waves))
         judges_losses = any(of_host.settings.refuses_losses or of_host.compares_losses or of_host.tries_connections
                             for of_host in windows.values())
         return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,
                 "compares_nodes": judges_losses or any(of_host.plan_name for of_host in windows.values())}
 
     def _next_batch(self, run: dict[str, Any]) -> dict[str, Any]:
-        begin_batch()
+        hosts = list(map(str, self.variables.get("ansible_play_batch")))
+        RunningBatch(hosts, forks_of(self.variables, self._task)).begin()
+        for host in hosts:
+            HostRecord(host).save()
         window = Window.of_host(self.host)
         if not window.has_current_endpoints:
             return run

@@ -30,8 +30,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcome
     Outcome,
     Outcomes,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import take_senders
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import summarise_trials
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import WriteResult, WriteRun
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import kill_commands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult, masked
@@ -64,6 +63,8 @@ class CallbackModule(CallbackBase):
         super().__init__(*arguments, **options)
         self._report = ""
         self._outcomes: Outcomes | None = None
+        #: Only a real run of apply has it.
+        self._run: WriteRun | None = None
         self._notes: list[str] = []
         #: The snapshot of a play that has not yet written its report.
         self._snapshot: dict[str, Any] | None = None
@@ -149,8 +150,8 @@ class CallbackModule(CallbackBase):
             output.show("\n".join([*notes, "", ""]))
         if self._outcomes:
             output.show(self._outcomes.format(self._display.columns))
-        if tried := summarise_trials(take_senders()):
-            output.show("\n".join([*map(printable, tried), ""]))
+            if self._run and (lines := WriteResult(self._run, self._outcomes).finish()):
+                output.show("\n".join([*map(printable, lines), ""]))
         if self._report:
             output.show(self._report)
         if stranded := take_stranded_addresses():
@@ -163,6 +164,8 @@ class CallbackModule(CallbackBase):
         exact = ended.take_unmasked() if _is_step(task) else {}
         if task.action == "nodenet_start" and exact.get("hosts"):
             self._report, self._outcomes = "", Outcomes(exact["hosts"], bool(task.check_mode))
+            hosts_by_run = {exact["run_id"]: exact["hosts"]} if "run_id" in exact else {}
+            self._run = WriteRun(hosts_by_run, exact["result_folder"]) if "result_folder" in exact else None
         if self._outcomes is None:
             return
         self._notes += map(masked, exact.get("notes", ()))

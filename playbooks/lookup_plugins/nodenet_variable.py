@@ -12,7 +12,11 @@ from ansible.errors import AnsibleActionFail, AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible_collections.metal.nodenet.plugins.filter.cluster_source import cluster_source
 from ansible_collections.metal.nodenet.plugins.filter.node_hosts import node_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import batch_sizes, planned_input
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
+    batch_sizes,
+    given_batch_sizes,
+    planned_input,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewStore
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import controller_directory
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import READS_THROUGH_PODS
@@ -56,12 +60,16 @@ def _hosts(variables: Variables) -> Any:
 
 
 def _hosts_in_order(variables: Variables) -> Any:
-    return ReviewStore.read().order or _hosts(variables)
+    return [host for batch in ReviewStore.read().batches for host in batch] or _hosts(variables)
+
+
+def _sizes_of_apply(variables: Variables) -> list[int | str]:
+    return list(map(len, ReviewStore.read().batches)) or _batches(variables)
 
 
 def _batches(variables: Variables) -> list[int | str]:
     """The keywords of a playbook's first play do not see hostvars, so a play with batches must follow another one."""
-    return batch_sizes(variables, _hosts(variables), "nodenet_serial" in variables.raw)
+    return batch_sizes(given_batch_sizes(variables, _hosts(variables), "nodenet_serial" in variables.raw))
 
 
 def _archive(variables: Variables) -> str:
@@ -88,4 +96,5 @@ def _has_own_input(variables: Variables) -> bool:
 
 #: The values that depend on the run.
 _COMPUTED = {"nodenet_hosts": _hosts, "nodenet_serial": _batches, "nodenet_dir": controller_directory,
-             "nodenet_archive": _archive, "fleet_source": _source, "fleet_order": _hosts_in_order}
+             "nodenet_archive": _archive, "fleet_source": _source, "fleet_order": _hosts_in_order,
+             "fleet_batch_sizes": _sizes_of_apply}

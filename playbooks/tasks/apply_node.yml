@@ -1,5 +1,5 @@
 ---
-# Applies the desired state to one node, and rolls it back if anything fails. Saves the failed task in fleet_failure.
+# Applies the desired state to one node, and rolls it back if anything fails.
 - name: Apply
   block:
     - name: Look at the node
@@ -15,21 +15,19 @@
         rolespec_validate: false
         public: false
       vars:
-        # write_and_probe.yml sets route_localnet after the rules are written.
+        # The write sets route_localnet after the rules.
         node_rules_follow: true
 
     - name: Determine the changes
       nodenet_decide:
         cluster: "{{ fleet_snapshot.path | default('') }}"
-        run_id: "{{ fleet_run_id }}"
+        run_id: "{{ fleet_snapshot.run_id }}"
         dir: "{{ fleet_dir }}"
         selects_objects: "{{ nodenet_select | default(none) is truthy }}"
       register: fleet_decision
 
     - name: Change the rules
-      ansible.builtin.include_tasks:
-        # ansible-core 2.18 also evaluates this without the variables of a host, to find the imported files.
-        file: ../../roles/node/tasks/guard/change_node{{ fleet_decision.variant | default('') }}.yml
+      ansible.builtin.include_tasks: ../../roles/node/tasks/guard/write.yml
       when: fleet_decision.changes | length > 0
 
     - name: Enable or stop restoring after reboots and flushes

@@ -10,21 +10,23 @@ from functools import partial
 from typing import Any
 
 from ..modules.change_step import DOCUMENTATION
-from ..plugin_utils.change.look.host_record import HostRecord
+from ..plugin_utils.change.look.host_record import GuardStage, HostRecord
 from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.pin.window import Window
 from ..plugin_utils.change.records.store import ReviewStore
-from ..plugin_utils.change.role.guarded import begin_role_write, end_batch, note_failure, write_role_rules
+from ..plugin_utils.change.role.guarded import begin_role_write, write_role_rules
 from ..plugin_utils.change.role.host_tasks import HostReview
+from ..plugin_utils.change.role.rollout import end_batch, leave_batch
 from ..plugin_utils.change.role.steps import RoleSteps
-from ..plugin_utils.change.write.failure import failed_outcome
-from ..plugin_utils.change.write.guarded import confirm_write, write_rules
+from ..plugin_utils.change.write.guarded import confirm_write, undo_write, write_rules
 from ..plugin_utils.change.write.run_probe import run_probe
+from ..plugin_utils.change.write.running_batch import RunningBatch
 from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.report.host_ranges import compact_hosts
 from ..plugin_utils.common.runtime.delegation import as_delegate
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variables.resolver import PLAYBOOK
 from ..plugin_utils.common.variables.variable_checks import check_variables
@@ -40,8 +42,7 @@ class ActionModule(Step):
         steps: dict[str, Callable[..., dict[str, Any]]] = {
             "check_variables": self._check_variables, "write": self._write, "confirm": self._confirm,
             "probe": partial(run_probe, self, self.variables), "try": self._try, "try_other": self._try_other,
-            "choose_senders": lambda: {"hosts": choose_senders(self, self.variables)},
-            "note_failure": self._note_failure}
+            "choose_senders": self._choose_senders, "undo": lambda failure: undo_write(self._modules(), failure)}
         if step in steps:
             return steps[step](**arguments)
         review = HostReview(self, self.variables)
@@ -60,17 +61,26 @@ class ActionModule(Step):
     def _role(self) -> RoleSteps:
         return RoleSteps(self, self.variables, HostRecord.read(self.host))
 
-    def _write(self, cluster: str, run_id: str, has_trials: bool) -> dict[str, Any]:
+    def _modules(self, cluster: str = "") -> NodeModules:
+        """Return the steps of the host, in the role or in apply."""
         if PLAYBOOK not in self.variables.raw:
-            return write_role_rules(self._role(), run_id, has_trials)
+            return self._role()
+        return NodeModules(self, self.variables, cluster, HostRecord.read(self.host))
+
+    def _choose_senders(self) -> dict[str, Any]:
+        """Also say what the batch needs, so that Ansible skips the other tasks once, and not for each host."""
+        writes = [HostRecord.read(host).write for host in RunningBatch.read().hosts]
+        return {"hosts": choose_senders(self, self.variables), "has_probes": any(write.has_probes for write in writes),
+                "has_trials": any(write.has_trials for write in writes)}
+
+    def _write(self, cluster: str) -> dict[str, Any]:
+        if PLAYBOOK not in self.variables.raw:
+            return write_role_rules(self._role())
         if locked_out := ReviewStore.read().locked_out:
             # Ansible may reach that host through this one.
             return {"failed": True, "refused": True,
                     "msg": f"the run would lock Ansible out of {compact_hosts(locked_out)}, so its batch stops"}
-        judged = HostRecord.read(self.host)
-        record = HostRecord(self.host, approved=judged.approved, followed=judged.followed)
-        return write_rules(NodeModules(self, self.variables, cluster, record), Window.of_host(self.host), run_id,
-                           has_trials)
+        return write_rules(self._modules(cluster), Window.of_host(self.host))
 
     def _try(self, phase: str) -> dict[str, Any]:
         error = try_connections(self, self.variables, self.host, phase)
@@ -82,9 +92,11 @@ class ActionModule(Step):
             try_connections(self, self.variables, host, phase)
         return {}
 
-    def _confirm(self, run_id: str, has_trials: bool) -> dict[str, Any]:
-        return confirm_write(NodeModules(self, self.variables), run_id, has_trials)
-
-    def _note_failure(self, **arguments: Any) -> dict[str, Any]:
-        note_failure(self.host, failed_outcome(self.host, **arguments)[0])
-        return {}
+    def _confirm(self) -> dict[str, Any]:
+        modules = self._modules()
+        if modules.record.write.stage != GuardStage.ARMED or self._task.check_mode:
+            return shown_as_skipped()
+        result = confirm_write(modules)
+        if not result.get("failed"):
+            leave_batch(self.host)
+        return result

@@ -5,16 +5,13 @@
 
 from __future__ import annotations
 
-import getpass
-import os
-import platform
 from functools import partial
 from typing import Any
 
 from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.change.look.connection import failing_if_lost, reconnect
-from ..plugin_utils.change.write.armed_guards import noting_guard
+from ..plugin_utils.change.write.armed_guards import noting_guard, user_and_host
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.report.diff import without_hidden_diff
@@ -45,7 +42,7 @@ class ActionModule(ActionBase):
             if state == "confirmed" and not self._task.check_mode:
                 reconnect(self._connection)
             if state == "armed":
-                arguments.setdefault("controller", _user_and_host())
+                arguments.setdefault("controller", user_and_host())
             if state in ("armed", "present"):
                 arguments.update(agent_arguments())
             run_module = partial(execute_module, self, arguments, task_vars)
@@ -57,12 +54,3 @@ class ActionModule(ActionBase):
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         return without_hidden_diff(rewrite_messages(result, options.name_variables), self._task)
-
-
-def _user_and_host() -> str:
-    """Return who runs Ansible, such as ``admin@control``."""
-    try:
-        user = getpass.getuser()
-    except (KeyError, OSError):
-        user = str(os.getuid())
-    return f"{user}@{platform.node()}"

@@ -12,7 +12,7 @@ from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.change.look.clearance import stop_if_refused
 from ..plugin_utils.change.look.connection import failing_if_lost
-from ..plugin_utils.change.look.host_record import HostRecord
+from ..plugin_utils.change.look.host_record import HostRecord, ReviewStage
 from ..plugin_utils.change.look.host_steps import PERSISTENCE, needs_persistence
 from ..plugin_utils.common.node.role_arguments import persist_arguments
 from ..plugin_utils.common.node.role_task import shown_result
@@ -46,7 +46,9 @@ class ActionModule(ActionBase):
             stop_if_refused(variables["inventory_hostname"], self._task)
         arguments = persist_arguments(self._task.args, settings, is_of_node)
         record = HostRecord.read(variables["inventory_hostname"])
-        result = record.take_checked(PERSISTENCE, arguments, bool(self._task.check_mode))
+        result = record.take_written(PERSISTENCE) if is_of_node and HAS_LOOK in variables else None
+        if result is None:
+            result = record.take_checked(PERSISTENCE, arguments, bool(self._task.check_mode))
         if result is None:
             try:
                 result = run_on_node(self, None, arguments, variables)
@@ -54,4 +56,7 @@ class ActionModule(ActionBase):
                 self._remove_tmp_path(self._connection._shell.tmpdir)
         result.pop(NEWER_PYTHON, None)
         result = rewrite_messages(result, replacing_options({"state_dir": "persistence_state_dir"}))
-        return shown_result(result, variables["inventory_hostname"])
+        if HAS_LOOK in variables and not self._task.check_mode:
+            record.note_step(result)
+        return shown_result(result, record.host,
+                            collects_notes=record.stage != ReviewStage.NONE and HAS_LOOK in variables)

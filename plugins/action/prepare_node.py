@@ -14,11 +14,11 @@ from ansible.plugins.action import ActionBase
 from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ..plugin_utils.change.look.clearance import stop_if_refused
-from ..plugin_utils.change.look.host_record import HostRecord
+from ..plugin_utils.change.look.host_record import HostRecord, ReviewStage
 from ..plugin_utils.change.look.host_steps import needs_prerequisites
 from ..plugin_utils.common.node.packages import package_names
 from ..plugin_utils.common.node.role_arguments import prepare_arguments
-from ..plugin_utils.common.node.role_task import shown_result
+from ..plugin_utils.common.node.role_task import shown_result, with_installation
 from ..plugin_utils.common.runtime.inner_action import module_defaults
 from ..plugin_utils.common.runtime.python import NEWER_PYTHON, run_on_node, with_interpreter
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
@@ -72,6 +72,17 @@ class ActionModule(ActionBase):
         arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
         record = HostRecord.read(host)
         limit_guarded_role(self, settings)
+        result = record.take_written(arguments["stage"]) if HAS_LOOK in variables else None
+        if result is None:
+            result = self._run_module(record, arguments, variables)
+        if HAS_LOOK in variables and not is_check:
+            record.note_step(result)
+        result.pop(NEWER_PYTHON, None)
+        return shown_result(result, host, collects_notes=record.stage != ReviewStage.NONE and HAS_LOOK in variables)
+
+    def _run_module(self, record: HostRecord, arguments: Mapping[str, Any],
+                    variables: dict[str, Any]) -> dict[str, Any]:
+        is_check = bool(self._task.check_mode)
         result = record.take_checked(arguments["stage"], arguments, is_check)
         # Check mode has written no rules, and without auto the task before the rules has decided.
         if arguments["stage"] == AFTER_RULES and (is_check or arguments["route_localnet"] != "auto"):
@@ -79,36 +90,32 @@ class ActionModule(ActionBase):
         if result is None:
             result = run_on_node(self, None, arguments, variables)
         if MISSING in result:
-            result = self._with_packages(result, arguments, variables)
+            installed = self.install(result, arguments, variables)
+            result = installed if installed.get("failed") else with_installation(
+                run_on_node(self, None, {**arguments, "install": False}, self._with_python(result, variables)),
+                installed)
         if not is_check and (result.get("changed") or result.get("failed")):
             record.forget_results()
             record.save()
-        result.pop(NEWER_PYTHON, None)
-        return shown_result(result, host)
+        return result
 
-    def _with_packages(self, first: Mapping[str, Any], arguments: Mapping[str, Any],
-                       variables: dict[str, Any]) -> dict[str, Any]:
-        """Install what the first run of the module has asked for, and return the result of both."""
-        if NEWER_PYTHON in first:
-            variables = with_interpreter(variables, self._task.delegate_to, first[NEWER_PYTHON])
+    def install(self, first: Mapping[str, Any], arguments: Mapping[str, Any],
+                variables: dict[str, Any]) -> dict[str, Any]:
+        """Install what a run of the module has asked for, and return the result of the package manager."""
+        variables = self._with_python(first, variables)
         names = arguments.get("packages") or self._package_names(first[MISSING], variables)
         # A node that has everything may have no package repository.
         installed = self._install(names, variables) if names else {}
         if installed.get("failed") and self._may_update_lists(variables):
             installed = self._install_with_new_lists(names, installed, variables)
-        if installed.get("failed"):
-            return installed
-        result = run_on_node(self, None, {**arguments, "install": False}, variables)
-        if installed.get("changed"):
-            verb = "would install" if self._task.check_mode else "installed"
-            result["changed"] = True
-            if not result.get("failed"):
-                result["notes"].insert(0, f"{verb} {', '.join(names)}.")
-        if installed.get("diff"):
-            result["diff"] = [installed["diff"], *result.get("diff", ())]
-        if installed.get("warnings"):
-            result["warnings"] = [*installed["warnings"], *(result.get("warnings") or ())]
-        return result
+        if installed.get("changed") and not installed.get("failed"):
+            installed["notes"] = [f"{'would install' if self._task.check_mode else 'installed'} {', '.join(names)}."]
+        return installed
+
+    def _with_python(self, result: Mapping[str, Any], variables: dict[str, Any]) -> dict[str, Any]:
+        if NEWER_PYTHON in result:
+            return with_interpreter(variables, self._task.delegate_to, result[NEWER_PYTHON])
+        return variables
 
     def _package_names(self, missing: Mapping[str, list[str]], variables: dict[str, Any]) -> list[str]:
         facts = self._facts(variables, "distribution", "platform")

@@ -147,6 +147,9 @@ class _Session:
                 result = self._with_left_nodes(self._with_option_changes(result))
             else:
                 result = result._replace(removes_all=self._task.exclusive)
+        elif not self._context.may_write:
+            # The look of a pinned run has found no change. Its result is compared with the plan.
+            result = self._with_review(result)
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result

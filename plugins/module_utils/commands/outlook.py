@@ -9,8 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any
 
+from ..cluster.lenient import value_at
+from ..expectations.layout import valid_networks
 from ..expectations.node_check import NodeCheck
-from ..expectations.results import EXPECTED, as_json, from_json
+from ..expectations.results import EXPECTED, TRIABLE, as_json, from_json
+from ..expectations.trials.records import TrialSet
 from ..felix.address_names import FLOATING_IPS, POOLS
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
@@ -63,8 +66,14 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     if changes:
         _add_effects(result, whole, changes, runs, compares_all, edits)
     if expectations:
-        check = NodeCheck(whole, from_json(expectations["request"]), objects_of_run(whole.node, *source[0]))
-        return {**result, EXPECTED: as_json(check.paths())}
+        request, objects = from_json(expectations["request"]), objects_of_run(whole.node, *source[0])
+        paths = {EXPECTED: as_json(NodeCheck(whole, request, objects).paths())}
+        if not (runs and expectations.get("counts_triable")):
+            return {**result, **paths}
+        from ..expectations.trials.clients import count_triable
+        pod_networks = valid_networks(value_at(expectations["options"], "detect_local", "cidrs"))
+        order = TrialSet(0, pools=list(result["after"].get(POOLS, ())), pod_networks=pod_networks)
+        return {**result, **paths, TRIABLE: count_triable(whole.node, request, objects, order)}
     return dict(result)
 
 

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
+from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.entry_session import run_entry_session
 from ..agent.session import run_session
 from ..blanks import is_blank, read_blanks
@@ -105,7 +106,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         if future_node and result.plans:
             context.warnings += future_node.package_warnings(result.plans[0].name)
         if result.summary and not options.saves:
-            context.warnings += saved_rule_warnings(definition.name)
+            context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
 
@@ -119,6 +120,14 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
     return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
+
+
+def _warnings_about_node(module: str, options: ModuleOptions, is_step: bool) -> list[str]:
+    """Return what can undo the rules of a module. The command ``steps`` reports a guard once for all modules."""
+    warnings = list(saved_rule_warnings(module))
+    if not is_step and (other := guard_of_other_run(options.state_dir, options.guard)):
+        warnings.append(other["problem"])
+    return warnings
 
 
 def _with_obstacle(result: RunResult, has_services: bool) -> RunResult:

@@ -3,9 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The command ``steps``: runs several steps of a role in one execution, because to start one costs more than its work.
 
-In check mode, it returns the result of each step. In a real run, only the first step may write, and only if the request
-says so. Each other module runs for real up to the point where it would write. If it never gets there, it has its final
-result. Otherwise it gets none, and neither do the steps after it, because its changes can affect them.
+In check mode, it returns the result of each step. In a real run, only as many steps may write as the request says. Each
+later module runs for real up to the point where it would write. If it never gets there, it has its final result.
+Otherwise it gets none, and neither do the steps after it, because its changes can affect them. For a verdict, these
+steps are then checked.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
+from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import is_followed_node
 from ..agent.last_applied import MODULE_ORDER
@@ -38,17 +40,29 @@ _FAILED = {"failed": True}
 
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
-    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes_first": {"type": "bool"},
-                            "outlook": {"type": "dict"}, "finds_lockouts": {"type": "bool"}},
-                           supports_check_mode=True)
+    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "int", "default": 0},
+                            "outlook": {"type": "dict"}, "finds_lockouts": {"type": "bool"},
+                            "is_judged": {"type": "bool"}, "plans": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
-    run = _StepsRun(module.check_mode, module._diff)
-    run.run(module.params["steps"], module.params["writes_first"] and not module.check_mode,
-            module.params["finds_lockouts"])
-    outlook = run.compare_traffic(module.params["steps"], module.params["outlook"])
-    exit_with(module, lambda: {"changed": False}, step_results=run.results, kube_proxy_mode=run.proxy_mode,
-              warnings_before_write=run.warnings_before_write, outlook=outlook, locks_out=run.locks_out)
+    run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
+    if module.params["writes"]:
+        run.write(steps, module.params["writes"], module.params["plans"] or {})
+    else:
+        run.look(steps, module.params["finds_lockouts"], module.params["is_judged"])
+    # Unless a plan is pinned, a real run needs no verdict about a node without changes.
+    needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
+    outlook = run.compare_traffic(steps, request if needs_outlook else None)
+    exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
+              kube_proxy_mode=run.proxy_mode, warnings_before_write=run.warnings_before_write, outlook=outlook,
+              locks_out=run.locks_out, other_guard=_other_guard(steps))
+
+
+def _other_guard(steps: Sequence[_Step]) -> _Result:
+    """Return the result of ``guard_of_other_run`` for the first module that has one."""
+    places = {(step["options"].get("state_dir"), step["options"].get("guard")): None for step in steps
+              if step["module"] in MODULE_ORDER and not step["options"].get("saves")}
+    return next(filter(None, (guard_of_other_run(*place) for place in places)), {})
 
 
 class _StepsRun:
@@ -56,23 +70,45 @@ class _StepsRun:
 
     def __init__(self, is_check: bool, with_diff: bool) -> None:
         self._is_check, self._with_diff = is_check, with_diff
+        self._is_real_run = not is_check
         self.results: dict[str, _Result] = {}
+        #: The modules whose results are those of check mode.
+        self.checked: list[str] = []
         #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
         self.proxy_mode = ""
         self.warnings_before_write: list[str] = []
         self.locks_out = False
         self._open_results: dict[str, OpenResult] = {}
 
-    def run(self, steps: Sequence[_Step], writes_first: bool, finds_lockouts: bool) -> None:
-        """Fill ``results``. ``finds_lockouts``: other hosts must not write if this one would lock Ansible out."""
-        if not writes_first:
-            rest = self._look(steps)
-            if not self._is_check:
-                self._find_obstacles(rest, finds_lockouts)
-        elif self._add(steps[0], may_write=True):
+    def look(self, steps: Sequence[_Step], finds_lockouts: bool, is_judged: bool) -> None:
+        """Fill ``results``, and write nothing.
+
+        ``finds_lockouts``: other hosts must not write if this one would lock Ansible out. ``is_judged``: a verdict
+        needs the changes of a real run.
+        """
+        rest = self._look(steps)
+        if self._is_check:
+            return
+        if is_judged:
+            self._is_check = True
+            self._look(rest)
+        self._find_obstacles(rest, finds_lockouts)
+
+    def write(self, steps: Sequence[_Step], count: int, plans: Mapping[str, str]) -> None:
+        """Let so many steps write, up to the first that fails. Then look at the others.
+
+        ``plans``: the ``plan_sha256`` that some modules must still have. Otherwise the first step is refused.
+        """
+        differing = [step["name"] for step in steps if step["name"] in plans
+                     and self._checked(step).get("plan_sha256", "") not in ("", plans[step["name"]])]
+        if differing:
+            self.results[steps[0]["name"]] = {
+                **_FAILED, "refused": True, "msg": f"{', '.join(differing)}: the node has changed since this run has "
+                                                   "compared it with the plan. Review it again"}
+        elif all(self._add(step, may_write=True) for step in steps[:count]):
             # The result of the write must reach the controller. A step that crashes does so again in its own task.
             with suppress(Exception):
-                self._look(steps[1:])
+                self._look(steps[count:])
 
     def compare_traffic(self, steps: Sequence[_Step], request: Mapping[str, Any] | None) -> _Result | None:
         """Give each checked module its effects. Return the outlook, if that saves comparisons or an execution.
@@ -84,10 +120,15 @@ class _StepsRun:
         has_failed = any(step["module"] in MODULE_ORDER and self.results.get(step["name"], _FAILED).get("failed")
                          for step in steps)
         changing = [step for step in steps if step["name"] in edits]
-        if request and not has_failed and (len(edits) > 1 or (request["expectations"] and not edits)):
+        if not request or has_failed:
+            self._complete(None)
+            return None
+        # A real run gets here only if a verdict follows, which needs the entries and routes of each node.
+        is_needed_without_edits = request["expectations"] or self._is_real_run
+        if len(edits) > 1 or (is_needed_without_edits and not edits):
             outlook = self._outlook(changing, request)
         self._complete(outlook)
-        if request and not has_failed and len(edits) == 1 and request.get("is_summarised"):
+        if len(edits) == 1 and request.get("is_summarised"):
             return self._outlook_of_one(changing[0], request)
         return outlook
 
@@ -96,7 +137,8 @@ class _StepsRun:
         for module, result in self._open_results.items():
             traffic = traffic_of_module(outlook, module) if outlook and module in edits else None
             completed, is_error = outcome_of(partial(result.complete, module, traffic), {})
-            self.results[module] = {**completed, **_FAILED} if is_error else completed
+            if STOPS_ROLE not in self.results[module]:
+                self.results[module] = {**completed, **_FAILED} if is_error else completed
 
     def _outlook_of_one(self, step: _Step, request: Mapping[str, Any]) -> _Result | None:
         """Return the outlook for the only module that changes. Its own comparison is enough if it is complete."""
@@ -127,7 +169,7 @@ class _StepsRun:
             options = step["options"]
             seeks_lockout = finds_lockouts and step["module"] in TAKING_PORTS and options.get("keep_reachable")
             if step["module"] in MODULE_ORDER and (options.get("blanks") or changes_host or seeks_lockout):
-                result = self._checked(step)
+                result = self.results.get(step["name"]) or self._checked(step)
                 self.locks_out |= LOCKOUTS in result
                 if OBSTACLE in result:
                     self.results[step["name"]] = {**_FAILED, "msg": result[OBSTACLE], STOPS_ROLE: True}
@@ -153,6 +195,8 @@ class _StepsRun:
         # A step that was only tried can fail because an earlier one has not installed its commands yet.
         if not has_failed or self._is_check or may_write:
             self.results[step["name"]] = result
+            if self._is_check and step["module"] in MODULE_ORDER:
+                self.checked.append(step["name"])
         if step["module"] == "kube_nat_chains" and not has_failed:
             self.proxy_mode = mode_after(result, step["options"].get("state"), step["options"].get("mode"))
         return not has_failed
@@ -168,7 +212,7 @@ class _StepsRun:
         """Return None if the options are invalid, or if the step would write but must not."""
         options = self._options(step)
         if step["module"] not in MODULE_ORDER:
-            return self._check_command(step["module"], options)
+            return self._command_result(step["module"], options, self._is_check or not may_write)
         definition = definition_of(step["module"])
         params = _validated(definition.options.module_arguments(), options)
         if params is None:
@@ -181,14 +225,14 @@ class _StepsRun:
             self.warnings_before_write += filter(None, stop.args)
             return None
 
-    def _check_command(self, module: str, options: Mapping[str, Any]) -> _Result | None:
-        """Return the result of a module that changes no rules, in check mode."""
+    def _command_result(self, module: str, options: Mapping[str, Any], is_check: bool) -> _Result | None:
+        """Return the result of a module that changes no rules."""
         warnings: list[str] = []
         table, run, arguments = _command(module, self._with_diff)
         params = _validated({"argument_spec": table.argument_spec()}, options)
         if params is None:
             return None
-        result, has_failed = outcome_of(lambda: run(table.from_params(params, True), *arguments, warnings.append),
+        result, has_failed = outcome_of(lambda: run(table.from_params(params, is_check), *arguments, warnings.append),
                                         params)
         return {**result, WARNINGS: warnings, **({"failed": True} if has_failed else {})}
 

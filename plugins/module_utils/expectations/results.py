@@ -19,6 +19,8 @@ from .trials.records import EntryTargets, ExpectedTrial, Tally, TrialSet, TrialT
 
 #: The key of the ``NodePaths`` in an outlook.
 EXPECTED = "expectations"
+#: The key of the number of entries whose real connections can begin on the node, or enter it from outside.
+TRIABLE = "triable"
 
 
 class RequestedEntry(NamedTuple):

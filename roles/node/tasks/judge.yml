@@ -11,9 +11,3 @@
       metal.nodenet.change_step:
         step: summarise
       register: node_review_ended
-
-    # Ansible ignores the statistics of a task that fails.
-    - name: Refuse losses
-      metal.nodenet.change_step:
-        step: refuse
-      when: node_review_ended.refusal | default('') is truthy

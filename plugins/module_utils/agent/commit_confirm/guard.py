@@ -12,7 +12,7 @@ import time
 from typing import Any, NamedTuple
 
 from ...runtime_files import FOLLOW_STATUS, read_runtime_file
-from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ...state_dir import APPLIED, DEFAULT_PATH, GUARD, PENDING, PREVIOUS, StateDir
 from ...stored.format import StateError
 from .. import last_applied
 from ..installed_agent import agent_path
@@ -173,6 +173,26 @@ def guarded_by(state_dir: StateDir, armed: ArmedGuard) -> str:
               "Unless that run is confirmed by then, the node rolls back")
     return (f"this node is guarded by {armed.describe()}. {future}. To roll back now, run on the node: "
             f"{_agent_command(state_dir, 'roll-back', '--run', armed.run_id)}")
+
+
+def guard_of_other_run(path: str | None, own_run_id: str | None) -> dict[str, Any]:
+    """Return the guard that another run has armed in a state directory; an empty dictionary if there is none.
+
+    The keys are ``problem`` for people, ``is_expired``, and ``guard`` as modules return it. If the file is damaged,
+    there is only a problem.
+    """
+    try:
+        state_dir = StateDir(os.path.expanduser(os.path.expandvars(path or DEFAULT_PATH)))
+    except StateError:
+        # The module reports the invalid path.
+        return {}
+    try:
+        armed = read_armed(state_dir)
+    except StateError as error:
+        return {"problem": f"whether a guard is armed is unknown: {error}"}
+    if armed is None or armed.run_id == own_run_id:
+        return {}
+    return {"problem": guarded_by(state_dir, armed), "is_expired": armed.expired, "guard": armed.as_result(state_dir)}
 
 
 def _agent_command(state_dir: StateDir, *words: str) -> str:

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from functools import cached_property
 
+from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.interfaces import local_addresses
 from ...netfilter.model import FAMILIES
 from ...node_state.parts.network import NETWORK
@@ -22,7 +23,10 @@ from ...trace.model.ranges import intersect
 from ...trace.model.routing import Routing
 from ...trace.model.values import network_ranges
 from ..expectation import NODES, OUTSIDE, PODS
+from ..layout import RunObjects
+from ..results import ExpectationRequest
 from .records import EntryTargets, TrialSet
+from .targets import TargetFinder
 
 #: So many pods of a pool are tried until one works, because a network policy or a sidecar can stop a pod.
 _MOST_CANDIDATES = 3
@@ -85,3 +89,18 @@ class NodeClients:
             return bool(route.interfaces) and not route.gateway and uplinks.isdisjoint(route.interfaces)
 
         return [pod for pod in find_pods(_EVERYWHERE, self._cleanup) if is_pod(pod.address)]
+
+
+def count_triable(node: NodeState, request: ExpectationRequest, objects: RunObjects, order: TrialSet) -> int:
+    """Return for how many entries a node has a target and a client. This sends nothing, and only selects the canary."""
+    with suppress(NetfilterError), ExitStack() as cleanup:
+        order = TargetFinder(node, request, objects, order).completed_order()
+        clients = NodeClients(node, order, cleanup)
+
+        def is_triable(entry: EntryTargets) -> bool:
+            if entry.expectation.source == OUTSIDE:
+                return bool(entry.targets)
+            return any(any(clients.choices(entry, family_in(target.address))) for target in entry.targets)
+
+        return sum(map(is_triable, order.entries))
+    return 0

@@ -9,7 +9,7 @@ import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.expectations.results import EXPECTED, NodePaths, from_json
+from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
@@ -56,13 +56,15 @@ class JointResult(NamedTuple):
     outlook: Outlook | None = None
     paths: NodePaths | None = None
     error: str = ""
+    #: See ``TRIABLE``. Only a node that is about to be written counts them.
+    triable: int = 0
 
     @classmethod
     def of(cls, result: Mapping[str, Any]) -> JointResult:
         """Parse the answer of a node."""
         outlook = Outlook(*(result[name] for name in Outlook._fields)) if "after" in result else None
         paths = from_json(result[EXPECTED]) if EXPECTED in result else None
-        return cls(result.get("traffic"), outlook, paths, error_of(result))
+        return cls(result.get("traffic"), outlook, paths, error_of(result), result.get(TRIABLE, 0))
 
 
 class HostEvidence(NamedTuple):

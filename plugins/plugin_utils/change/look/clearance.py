@@ -76,6 +76,11 @@ def take_refusal(host: str) -> str:
     return message
 
 
+def is_refused(host: str) -> bool:
+    """Return whether later writes on a host are stopped."""
+    return host in _REFUSALS
+
+
 def stop_if_refused(host: str, task: Any) -> None:
     """Raise ``AnsibleActionFail`` if the run of a host was refused. ``task``: Ansible's object."""
     if take_refusal(host):

@@ -16,6 +16,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.text_enum import TextEnum
 from ...common.host_notes import HostNotes
+from ...common.report.results import error_of
 
 #: The step that finds out which modules have a last-applied configuration before the first write.
 STORED = "stored"
@@ -35,6 +36,37 @@ class ReviewStage(TextEnum):
     JOINED = "joined"
 
 
+class GuardStage(TextEnum):
+    """How far the guarded write of a host has got."""
+
+    NONE = "none"
+    #: Also if the answer of the node has not arrived.
+    ARMED = "armed"
+    CONFIRMED = "confirmed"
+
+
+@dataclass
+class HostWrite:
+    """The write of one host in a batch, from its approval to its outcome."""
+
+    #: The hosts of its batch, and how the output calls that. Only the role chooses them this way.
+    batch: list[str] = field(default_factory=list)
+    title: str = ""
+    is_first: bool = False
+    forks: int = 1
+    run_id: str = ""
+    has_trials: bool = False
+    has_probes: bool = False
+    #: What identifies its change in a later run, see ``marks_of``.
+    marks: list[str] = field(default_factory=list)
+    stage: str = GuardStage.NONE
+    #: The name, the action and the result of the task that has failed, and the result of the rollback after it.
+    failure: dict[str, Any] = field(default_factory=dict)
+    rollback: dict[str, Any] = field(default_factory=dict)
+    #: The ``Outcome`` after a failure.
+    outcome: list[str] = field(default_factory=list)
+
+
 class StepResult(NamedTuple):
     """The result of a step, from an execution that may have been that of an earlier task."""
 
@@ -47,7 +79,7 @@ class StepResult(NamedTuple):
 
     def answers(self, options: Mapping[str, Any], is_check: bool) -> bool:
         """Return whether a task with these options needs no execution."""
-        if self.digest != digest_of(options):
+        if self.digest != digest_of(options) or (options.get("review") and not self.sent.get("review")):
             return False
         if self.result.get("changed") or self.result.get("failed"):
             # Only a check has no work left, and its result depends on what it refuses.
@@ -64,8 +96,8 @@ class StepResult(NamedTuple):
 
 
 def digest_of(options: Mapping[str, Any]) -> str:
-    """Return a hash of the options of a step, without those that only concern changes."""
-    of_changes = dict.fromkeys(("refuse", "expect_followed", "keep_reachable"))
+    """Return a hash of the options of a step, without those that only concern changes or their review."""
+    of_changes = dict.fromkeys(("refuse", "expect_followed", "keep_reachable", "review"))
     text = json.dumps(sorted({**options, **of_changes}.items()), default=str)
     return hashlib.sha256(text.encode()).hexdigest()
 
@@ -82,6 +114,8 @@ class HostRecord:
     steps: list[str] = field(default_factory=list)
     #: False if a switch could not be evaluated at the look. It is invalid, or it uses the result of a step.
     are_steps_known: bool = True
+    #: Whether the look has got an answer about each module.
+    has_looked: bool = False
     #: By step. A write replaces all of them.
     results: dict[str, StepResult] = field(default_factory=dict)
     #: The outlook, if the last execution has returned it.
@@ -94,12 +128,16 @@ class HostRecord:
     approved: dict[str, str] = field(default_factory=dict)
     #: Whether each of these modules was judged with the objects of the follower.
     followed: dict[str, bool] = field(default_factory=dict)
-    #: Whether the role writes its changes under a guard, before the tasks of its modules.
+    #: The result of ``guard_of_other_run`` in the last execution, and the seconds that this has taken.
+    other_guard: dict[str, Any] = field(default_factory=dict)
+    seconds: float = 0
+    #: Whether the role writes its changes under a guard, before the tasks of its steps.
     needs_guard: bool = False
-    #: The result of each module in that write, which these tasks return.
+    write: HostWrite = field(default_factory=HostWrite)
+    #: The result of each step that has run in that write, which its task returns.
     written: dict[str, dict[str, Any]] = field(default_factory=dict)
-    #: The ``Outcome`` of that write, if it has failed.
-    outcome: list[str] = field(default_factory=list)
+    #: Whether a step has changed packages, sysctls or files.
+    has_other_changes: bool = False
     #: Why the host has failed.
     error: str = ""
 
@@ -109,8 +147,9 @@ class HostRecord:
         text = _RECORDS.get(host)
         if not text:
             return cls(host)
-        record = cls(**json.loads(text))
-        record.stage = ReviewStage(record.stage)
+        fields = json.loads(text)
+        record = cls(**fields)
+        record.stage, record.write = ReviewStage(record.stage), HostWrite(**fields["write"])
         record.results = {step: StepResult(*result) for step, result in record.results.items()}
         # A person decides when the next task runs, and may change the node before.
         if context.CLIARGS.get("step"):
@@ -129,7 +168,7 @@ class HostRecord:
 
     def save(self) -> None:
         """Store the record for the later tasks."""
-        _RECORDS.add(self.host, json.dumps(vars(self), default=str))
+        _RECORDS.add(self.host, json.dumps({**vars(self), "write": vars(self.write)}, default=str))
 
     def take_checked(self, step: str, options: Mapping[str, Any], is_check: bool) -> dict[str, Any] | None:
         """Return the result of a step that an earlier execution has checked, unless a real run has work to do."""
@@ -139,6 +178,23 @@ class HostRecord:
         self.save()
         has_work = not is_check and (known.result.get("changed") or known.result.get("failed"))
         return known.for_task() if known.answers(options, is_check=True) and not has_work else None
+
+    def take_written(self, step: str) -> dict[str, Any] | None:
+        """Return the result of a step that has run in the guarded write; None if it has not."""
+        result = self.written.pop(step, None)
+        if result is not None:
+            self.save()
+        return result
+
+    def note_step(self, result: Mapping[str, Any]) -> None:
+        """Note for the result of the run what the task of a step without rules has done."""
+        if result.get("failed"):
+            self.error = error_of(result)
+        elif result.get("changed"):
+            self.has_other_changes = True
+        else:
+            return
+        self.save()
 
     def forget_results(self) -> None:
         """Drop the results because the node may have changed. That of ``STORED`` is about the time before."""

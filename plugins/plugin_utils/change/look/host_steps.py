@@ -9,7 +9,8 @@ guess costs an execution and nothing else. ``module_utils/commands/steps.py`` is
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
@@ -22,6 +23,7 @@ from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ...common.node.role_arguments import persist_arguments, prepare_arguments
 from ...common.node.rule_request import RuleRequest, RuleRequests
+from ...common.report.results import error_of
 from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import remove_sent_files, task_of
 from ...common.runtime.python import NEWER_PYTHON, run_on_node
@@ -31,7 +33,7 @@ from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Var
 from .host_record import STORED, HostRecord, StepResult, digest_of
 
 #: The steps besides the modules that change rules. Those of ``prepare_node`` have the names of its stages.
-PERSISTENCE, GUARD_STATUS = "persistence", "guard_status"
+PERSISTENCE, GUARD, GUARD_STATUS = "persistence", "commit_guard", "guard_status"
 _MODULES = {BEFORE_RULES: "prepare_node", AFTER_RULES: "prepare_node", STORED: "node_agent",
             PERSISTENCE: "persist_rules", GUARD_STATUS: "commit_guard"}
 
@@ -88,13 +90,42 @@ class HostSteps:
         self._action, self._variables, self._record = action, variables, record
         self._module_options, self._outlook_request = module_options, outlook_request
         self._outcomes: list[dict[str, Any]] = []
+        #: Whether an execution may have begun on the node.
+        self.has_reached_node = False
 
-    def look(self, is_check: bool, finds_lockouts: bool) -> None:
-        """Get the results of all steps, and write nothing. A step without a result reports its error later."""
+    def look(self, is_check: bool, finds_lockouts: bool, is_judged: bool) -> None:
+        """Get the results of all steps, and write nothing. A step without a result reports its error later.
+
+        ``is_judged``: a real run also checks the steps that would write, for its verdict.
+        """
         try:
-            self._execute(self._guesses(self._record.steps), is_check, False, finds_lockouts)
+            self._execute(self.guesses(self._record.steps), is_check, finds_lockouts=finds_lockouts,
+                          is_judged=is_judged)
         except AnsibleActionFail:
             return
+
+    def write(self, options: Mapping[str, Options], is_check: bool,
+              plans: Mapping[str, str] | None = None) -> Iterator[tuple[str, dict[str, Any]]]:
+        """Run steps in one execution, and yield each with its result, up to the first that fails.
+
+        ``plans``: the ``plan_sha256`` that some modules must have before the first step.
+        If the execution as a whole fails, any of the steps may have run, and this raises its error.
+        """
+        remaining = dict(options)
+        while remaining:
+            if failure := self._execute(remaining, is_check, writes=len(remaining), plans=plans):
+                raise AnsibleActionFail(error_of(failure))
+            plans = None
+            for step in list(remaining):
+                known, of_step = self._record.results.get(step), remaining.pop(step)
+                # The module itself reports invalid options, and upgrades the agent.
+                is_complete = known is not None and not known.result.get(AGENT_OUTDATED)
+                result = (known if known and is_complete else self._alone(step, of_step, is_check)).result
+                yield step, result
+                if result.get("failed"):
+                    return
+                if not is_complete:
+                    break
 
     def result(self, step: str, options: Options, is_check: bool) -> StepResult:
         """Return the result of a step. In a real run, a module writes unless it is known to change nothing."""
@@ -104,8 +135,8 @@ class HostSteps:
         steps = self._record.steps
         later = steps[steps.index(step) + 1:] if step in steps else []
         self._record.results.pop(step, None)
-        failure = self._execute({step: options, **self._guesses(later, follows_proxy=step == KUBE_PROXY)}, is_check,
-                                writes_first=not is_check)
+        failure = self._execute({step: options, **self.guesses(later, follows_proxy=step == KUBE_PROXY)}, is_check,
+                                writes=0 if is_check else 1)
         if failure:
             return StepResult("", {}, failure, is_check)
         known = self._record.results.get(step)
@@ -122,7 +153,7 @@ class HostSteps:
         """Return the result of ``commit_guard`` with ``state: gathered``."""
         return self.result(GUARD_STATUS, self._options(GUARD_STATUS, self._variables), is_check=True).result
 
-    def _guesses(self, steps: Sequence[str], follows_proxy: bool = False) -> dict[str, Options]:
+    def guesses(self, steps: Sequence[str], follows_proxy: bool = False) -> dict[str, Options]:
         """Return the options of steps, up to one whose options cannot be evaluated yet."""
         assumed: dict[str, Any] = {STORED_BEFORE: None} if STORED in steps else {}
         if follows_proxy or KUBE_PROXY in steps:
@@ -148,41 +179,51 @@ class HostSteps:
         arguments: dict[str, Any] = {"state": "forgotten", "modules": []} if step == STORED else {"state": "gathered"}
         return Options({**arguments, "state_dir": variables.read("node_state_dir")}, {"state_dir": "node_state_dir"})
 
-    def _execute(self, options: dict[str, Options], is_check: bool, writes_first: bool,
-                 finds_lockouts: bool = False) -> dict[str, Any]:
-        """Put the results of one execution into the record. Return its failure, if it has one."""
+    def _execute(self, options: Mapping[str, Options], is_check: bool, writes: int = 0, is_judged: bool = False,
+                 **more: Any) -> dict[str, Any]:
+        """Put the results of one execution into the record. Return its failure, if it has one.
+
+        ``writes``: how many of the steps may write. ``more``: other arguments of the command.
+        """
         if not options:
             return {}
-        action = self._load(KUBE_PROXY, is_check)
-        if writes_first:
+        action, start = self._load(KUBE_PROXY, is_check), time.monotonic()
+        if writes:
             self._record.forget_results()
         try:
             requests = self._requests(action, options)
             steps = [{"name": step, "module": _MODULES.get(step, step), "options": request.arguments}
                      for step, request in requests.items()]
-            arguments = {"steps": steps, "writes_first": writes_first, "finds_lockouts": finds_lockouts,
-                         "outlook": self._for_outlook(requests) if is_check else None}
+            needs_outlook = (is_check or is_judged) and not writes
+            arguments = {"steps": steps, "writes": writes, "is_judged": is_judged, **more,
+                         "outlook": self._for_outlook(requests) if needs_outlook else None}
+            self.has_reached_node = True
             outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
         finally:
             remove_sent_files(action)
         if outcome.get("failed"):
             return outcome
         self._outcomes.append(outcome)
-        self._record.outlook, self._record.locks_out = outcome["outlook"], outcome["locks_out"]
+        record = self._record
+        record.outlook, record.locks_out = outcome["outlook"], outcome["locks_out"]
+        if not requests.keys().isdisjoint(MODULE_ORDER):
+            record.other_guard, record.seconds = outcome["other_guard"], time.monotonic() - start
         for warning in outcome["warnings_before_write"]:
-            Display().warning(printable(f"{self._record.host}: {warning}"))
-        for step, result in outcome["step_results"].items():
-            request = requests[step]
-            if NEWER_PYTHON in outcome:
-                result[NEWER_PYTHON] = outcome[NEWER_PYTHON]
-            if outcome["kube_proxy_mode"] and "kube_proxy_mode" in request.arguments:
-                for values in (request.options.values, request.arguments):
-                    values["kube_proxy_mode"] = outcome["kube_proxy_mode"]
-            is_module = step in MODULE_ORDER
-            self._record.results[step] = StepResult(digest_of(request.options.values), request.arguments,
-                                                    request.explained(result) if is_module else result,
-                                                    is_check or not is_module)
+            Display().warning(printable(f"{record.host}: {warning}"))
+        for step in outcome["step_results"]:
+            self._keep(step, requests[step], outcome)
         return {}
+
+    def _keep(self, step: str, request: RuleRequest, outcome: Mapping[str, Any]) -> None:
+        result, is_module = outcome["step_results"][step], step in MODULE_ORDER
+        if NEWER_PYTHON in outcome:
+            result[NEWER_PYTHON] = outcome[NEWER_PYTHON]
+        if outcome["kube_proxy_mode"] and "kube_proxy_mode" in request.arguments:
+            for values in (request.options.values, request.arguments):
+                values["kube_proxy_mode"] = outcome["kube_proxy_mode"]
+        self._record.results[step] = StepResult(digest_of(request.options.values), request.arguments,
+                                                request.explained(result) if is_module else result,
+                                                step in outcome["checked"] or not is_module)
 
     def _for_outlook(self, requests: Mapping[str, RuleRequest]) -> dict[str, Any] | None:
         """Return the arguments of the outlook; None unless an execution has all modules that may change rules."""
@@ -197,7 +238,7 @@ class HostSteps:
                 return None
         return None if sent.keys().isdisjoint(requests) else self._outlook_request(sent)
 
-    def _requests(self, action: Any, options: dict[str, Options]) -> dict[str, RuleRequest]:
+    def _requests(self, action: Any, options: Mapping[str, Options]) -> dict[str, RuleRequest]:
         """Send the files of the steps, up to one whose files are invalid. Raises its error if it is the first."""
         sender, requests = RuleRequests(action, self._variables.raw), {}
         for step, of_step in options.items():

@@ -42,7 +42,7 @@ from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_
 from .connection import server_of
 from .host_export import HostExport, name_clients
 from .host_record import STORED, HostRecord, ReviewStage, StepResult
-from .host_steps import GUARD_STATUS, HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
+from .host_steps import HostSteps, needs_prerequisites, steps_of_node, with_cached_cluster
 from .play_entries import entries_of_play
 
 _FOR_ANSIBLE = ("warnings", "deprecations")
@@ -79,7 +79,9 @@ class NodeModules:
             self._values["node_cluster"] = cluster
         self.variables = variables.of_values(self._values)
         self._demands = Demands(is_judged_later=True)
-        self._steps = HostSteps(action, self.variables, self.record, self._demanded, self._outlook_request)
+        self.steps = HostSteps(action, self.variables, self.record, self._demanded, self._outlook_request)
+        #: Whether an outlook counts the entries that the node can try, for the choice of the canary.
+        self.counts_triable = False
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
         #: The arguments that each module has got on the node.
@@ -142,14 +144,15 @@ class NodeModules:
         if any(arguments.get("saves") for arguments in sent.values()):
             return None
         return {"compares_all": self.needs_verdict, "expectations": self.expectation_request(sent),
-                "is_summarised": self.record.stage == ReviewStage.OPEN}
+                "is_summarised": self.record.stage == ReviewStage.OPEN, "is_pinned": self._demands.is_pinned}
 
     def expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         """Return what the node needs to look up the expectations. ``sent``: the arguments of each module."""
         if not self.traces_paths or not sent:
             return None
         prepares = self._is_whole() and needs_prerequisites(self.variables)
-        return self._export.request(self.expectations, self.other_expectations, sent, prepares, self._is_whole())
+        request = self._export.request(self.expectations, self.other_expectations, sent, prepares, self._is_whole())
+        return {**request, "counts_triable": self.counts_triable}
 
     def _with_contradictions(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:
         warnings = [] if result.get("failed") else self._export.warnings(module, options.values)
@@ -159,8 +162,7 @@ class NodeModules:
         """Check all steps of apply in one execution, for its later tasks. Return what Ansible has added."""
         # The task of each step reports an invalid variable, or a node that cannot be reached.
         with suppress(AnsibleError, ValueError):
-            steps = steps_of_node(self.variables, self.names(), prepares=True, persists=True)
-            self.record.steps = [*steps, GUARD_STATUS]
+            self.record.steps = steps_of_node(self.variables, self.names(), prepares=True, persists=True)
             self.look_at_steps(demands, is_check=True)
         self.record.save()
         for module, known in self.record.results.items():
@@ -170,10 +172,11 @@ class NodeModules:
                         "msg": f"{module}: {self.options(module).name_variables(known.result[OBSTACLE])}"}
         return self.with_ansible_fields({})
 
-    def look_at_steps(self, demands: Demands, is_check: bool, finds_lockouts: bool = False) -> None:
-        """Put the results of the record's steps into it, and write nothing."""
+    def look_at_steps(self, demands: Demands, is_check: bool, finds_lockouts: bool = False,
+                      is_judged: bool = False) -> None:
+        """Put the results of the record's steps into it, and write nothing. See ``HostSteps.look``."""
         self._demands = demands
-        self._steps.look(is_check, finds_lockouts)
+        self.steps.look(is_check, finds_lockouts, is_judged)
 
     def run(self, demands: Demands) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield each module with its result. An error is a failed result, and a lost connection ends the list."""
@@ -181,17 +184,33 @@ class NodeModules:
         if not self.record.steps:
             self.record.steps = steps_of_node(self.variables, names, prepares=False, persists=False)
         if STORED in self.record.steps:
-            self._values[STORED_BEFORE] = self._outcome_of(self._steps.stored)
+            self._values[STORED_BEFORE] = self._outcome_of(self.steps.stored)
         for name in names:
             result = self._values[f"{prefix_of(name)}_result"] = self._outcome_of(self._run_module, name)
             yield name, result
             if result.get("unreachable"):
                 return
 
+    def judged_options(self, demands: Demands) -> dict[str, Options]:
+        """Return the options with which the modules write, all in one execution. Raises ``AnsibleError``.
+
+        Where a variable uses the result of an earlier module, it gets that of the check, as it did for the verdict.
+        """
+        for _name, result in self.run(Demands(is_judged_later=True)):
+            if result.get("unreachable"):
+                raise AnsibleConnectionFailure(result["msg"].removeprefix(f"{UNREACHABLE}: "))
+        self._demands = demands
+        return {name: self._demanded(name, self.variables) for name in self.names()}
+
+    def written_result(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:
+        """Return what the task of a module returns after it has run with its ``judged_options``."""
+        note_result(self.host, module, result, bool(task_of(self.action).check_mode))
+        return self._with_contradictions(module, options, result)
+
     def find_stored(self, demands: Demands) -> dict[str, Any]:
         """Return the value of ``STORED_BEFORE``, for the task of one module. Raises ``AnsibleError``."""
         self._demands = demands
-        stored = self._values[STORED_BEFORE] = self._steps.stored()
+        stored = self._values[STORED_BEFORE] = self.steps.stored()
         return stored
 
     def run_for_task(self, module: str, options: Options, demands: Demands) -> dict[str, Any]:
@@ -199,18 +218,22 @@ class NodeModules:
         self._demands = demands
         self._add_demands(module, options)
         known = self._result(module, options, bool(task_of(self.action).check_mode))
-        return self._with_contradictions(module, options, self._steps.with_ansible_fields(known.for_task()))
+        result = self.steps.with_ansible_fields(known.for_task())
+        if not demands.review:
+            # The look of a pinned run has asked for it.
+            result.pop("review", None)
+        return self._with_contradictions(module, options, result)
 
     def with_ansible_fields(self, result: Mapping[str, Any]) -> dict[str, Any]:
         """Return a result with the warnings and facts that Ansible has added to the executions."""
-        merged = self._steps.with_ansible_fields(result)
+        merged = self.steps.with_ansible_fields(result)
         if self.facts:
             merged["ansible_facts"] = {**self.facts, **merged.get("ansible_facts", {})}
         return merged
 
     def guard_status(self) -> dict[str, Any]:
         """Return the result of ``commit_guard`` with ``state: gathered``, after ``run`` in check mode."""
-        return self._outcome_of(self._steps.guard_status)
+        return self._outcome_of(self.steps.guard_status)
 
     def outlook(self, results: Mapping[str, Mapping[str, Any]], is_gate: bool = False) -> dict[str, Any] | None:
         """Return the result of ``commands/outlook.py`` after ``run`` in check mode; None if it would add nothing.
@@ -271,22 +294,22 @@ class NodeModules:
         """Return the options that the variables give a module."""
         return task_options(module, self._arguments_of(module), self.variables)
 
-    def guard(self, arguments: Mapping[str, Any], variables: Mapping[str, str]) -> dict[str, Any]:
-        """Return the result of ``commit_guard``. ``variables``: the variables that give more options, by option."""
+    def guard(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the result of ``commit_guard``."""
         action = load_action(self.action, "commit_guard", "commit_guard", arguments, self.variables.templar)
-        of_task = {"nodenet_role_options": False, "nodenet_task_options": {"state_dir": "node_state_dir", **variables}}
+        of_task = {"nodenet_role_options": False, "nodenet_task_options": {"state_dir": "node_state_dir"}}
         return self._outcome_of(action.run, None, {**self._values, **of_task})
 
     def _run_module(self, module: str) -> dict[str, Any]:
         demands, options = self._demands, self._demanded(module, self.variables)
         known = self._result(module, options, demands.is_judged_later or bool(task_of(self.action).check_mode))
-        self.sent[module], result = known.sent, self._steps.with_ansible_fields(known.result)
+        self.sent[module], result = known.sent, self.steps.with_ansible_fields(known.result)
         result = self._with_contradictions(module, options, result)
         self.record.judged[module], self.record.followed[module] = judged_digest(options), bool(result.get("followed"))
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
     def _result(self, module: str, options: Options, is_check: bool) -> StepResult:
-        known = self._steps.result(module, options, is_check)
+        known = self.steps.result(module, options, is_check)
         note_result(self.host, module, known.result, is_check)
         return known
 

@@ -13,11 +13,12 @@ from ansible.utils.display import Display
 
 from ....module_utils.messages import first_names
 from ...common.report.values import first_of
+from ...common.variables.variable_table import VARIABLES
 from ...common.written import written_so_far
 from ..judge.losses import ShownLosses
 from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
-from .window_settings import TRIES, WindowSettings
+from .window_settings import GUARD_TIMEOUT, TRIES, WindowSettings
 
 _NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
             "out with nodenet_hosts or --limit")
@@ -35,7 +36,8 @@ class Window:
         self.has_current_endpoints: bool = value("nodenet_current_endpoints")
         #: Whether the node arms a guard. In check mode it only reports that it would.
         self.has_guard: bool = value("nodenet_commit_confirm")
-        self.guard_timeout: int = value("nodenet_commit_confirm_timeout")
+        self.guard_timeout: int = value(GUARD_TIMEOUT)
+        self.is_timeout_given = GUARD_TIMEOUT in settings.given
         #: The position in ``nodenet_probes`` and the kind of each check.
         self.probes = [{"position": step["position"], "kind": step["kind"]} for step in value("nodenet_probes")]
         #: The absolute path; empty if there is no such file.
@@ -55,6 +57,13 @@ class Window:
     def of_host(cls, host: str) -> Window:
         """Return the window that the first task of apply has resolved and checked."""
         return cls(WindowSettings.of_host(host))
+
+    def guard_seconds(self, waves: int) -> int:
+        """Return the time of the guard in a batch that Ansible writes in so many turns."""
+        if self.is_timeout_given:
+            return self.guard_timeout
+        _lowest, highest = VARIABLES[GUARD_TIMEOUT].limits
+        return min(self.guard_timeout * waves, highest or self.guard_timeout)
 
     @property
     def plan(self) -> EnforcedPlan | None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -21,7 +21,7 @@ from ...common.variables.entry_lists import EXPECT
 from ...common.variables.expect_variables import read_expectations
 from ...common.variables.host_variables import variables_by_host
 from ...common.variables.preview_variables import preview_variable
-from ...common.variables.resolver import PLAYBOOK, resolve, value_or_default
+from ...common.variables.resolver import PLAYBOOK, given_value, resolve, value_or_default
 from ...common.variables.role_defaults import ROLE_DEFAULTS
 from ...common.variables.settings import Variables, audited_modules, role_variables, unstored_modules
 from ...common.variables.variable_table import VARIABLES
@@ -29,8 +29,8 @@ from ...common.variables.variable_values import OF_GUARDED_WRITES
 from ..judge.gate import REFUSING, Gate
 from .probes import describe_probe, probe_steps
 
-SERIAL, TRIES = "nodenet_serial", "node_probe_expectations"
-_OF_GUARD = (*OF_GUARDED_WRITES, "nodenet_commit_confirm_timeout")
+SERIAL, TRIES, GUARD_TIMEOUT = "nodenet_serial", "node_probe_expectations", "nodenet_commit_confirm_timeout"
+_OF_GUARD = (*OF_GUARDED_WRITES, GUARD_TIMEOUT)
 #: The setting that says whether and where a host stores its configuration. Only a run with a plan has it.
 STORAGE = "storage"
 #: The key of a playbook's snapshot which says that the run has resolved the settings.
@@ -50,6 +50,8 @@ class WindowSettings(NamedTuple):
     refuses_losses: bool = False
     #: Whether a role saves its review as a plan.
     makes_plan: bool = False
+    #: Which of ``SERIAL`` and ``GUARD_TIMEOUT`` the user has set. Their defaults adapt to the forks.
+    given: Sequence[str] = ()
 
     @classmethod
     def of_host(cls, host: str) -> WindowSettings:
@@ -67,8 +69,8 @@ class WindowSettings(NamedTuple):
 
 def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSettings]:
     """Return the settings of each host of a play, and store them for later tasks."""
-    of_run = WindowSettings({}, {})
-    _add(of_run, SERIAL, lambda: batch_sizes(variables, play.hosts, SERIAL in {*play.vars, *variables.extra}))
+    is_of_play = SERIAL in {*play.vars, *variables.extra}
+    of_run = _with_serial(WindowSettings({}, {}), lambda: given_batch_sizes(variables, play.hosts, is_of_play))
     by_host = {host: _resolve(of_host, of_run) for host, of_host in variables_by_host(variables)}
     _STORED.clear()
     for host, settings in by_host.items():
@@ -76,13 +78,18 @@ def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSetting
     return by_host
 
 
-def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: bool) -> WindowSettings:
-    """Return the settings of a role's host. Only a role that has a guard, or enforces or makes a plan, has any."""
+def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: bool,
+                  read_serial: Callable[[], list[int | str] | None]) -> WindowSettings:
+    """Return the settings of a role's host. Only a role that has a guard, or enforces or makes a plan, has any.
+
+    ``read_serial``: returns the result of ``given_batch_sizes``.
+    """
     settings = WindowSettings({}, {}, makes_plan=makes_plan)
     _add(settings, TRIES, resolve, variables, TRIES)
     if settings.values.get(TRIES):
         for name in _OF_GUARD:
             _add(settings, name, _host_value, name, variables, name in variables.raw)
+        settings = _with_given_timeout(_with_serial(settings, read_serial), variables)
     if not (is_pinned or makes_plan):
         return settings
     names = [*REFUSING, "nodenet_current_endpoints"]
@@ -104,10 +111,15 @@ def with_protections_of_play(settings: WindowSettings, variables: Variables, nam
     return pinned
 
 
-def batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[int | str]:
+def batch_sizes(given: list[int | str] | None) -> list[int | str]:
+    """Return the result of ``given_batch_sizes``, or the default."""
+    return _sizes(value_or_default(SERIAL, None)) if given is None else given
+
+
+def given_batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[int | str] | None:
     """Return the value of ``nodenet_serial``: that of the play, or else that of the first host of its pattern.
 
-    Raises ``AnsibleActionFail``.
+    Returns None if it is not set. Raises ``AnsibleActionFail``.
     """
     value, hostvars = None, variables.raw.get("hostvars")
     if is_of_play:
@@ -115,16 +127,36 @@ def batch_sizes(variables: Variables, pattern: Any, is_of_play: bool) -> list[in
     elif hostvars and (host := first_host(variables.raw["groups"], pattern)) and SERIAL in hostvars.raw_get(host):
         of_host = {"host": as_text(host), SERIAL: as_template("{{ hostvars[host].nodenet_serial }}")}
         value = variables.of_values({"hostvars": hostvars, **of_host}).read(SERIAL)
-    sizes = [size.strip() for size in value_or_default(SERIAL, value)]
-    return [size if size.endswith("%") else int(size) for size in sizes]
+    texts = given_value(SERIAL, value)
+    return None if texts is None else _sizes(texts)
+
+
+def _sizes(texts: Sequence[str]) -> list[int | str]:
+    return [size if size.endswith("%") else int(size) for size in map(str.strip, texts)]
+
+
+def _with_serial(settings: WindowSettings, read: Callable[[], list[int | str] | None]) -> WindowSettings:
+    _add(settings, SERIAL, read)
+    if SERIAL not in settings.values:
+        return settings
+    given = settings.values[SERIAL]
+    settings.values[SERIAL] = batch_sizes(given)
+    return settings if given is None else settings._replace(given=[*settings.given, SERIAL])
+
+
+def _with_given_timeout(settings: WindowSettings, variables: Variables) -> WindowSettings:
+    if GUARD_TIMEOUT in settings.problems or given_value(GUARD_TIMEOUT, variables.read(GUARD_TIMEOUT)) is None:
+        return settings
+    return settings._replace(given=[*settings.given, GUARD_TIMEOUT])
 
 
 def _resolve(variables: Variables, of_run: WindowSettings) -> WindowSettings:
-    settings = WindowSettings(dict(of_run.values), dict(of_run.problems))
+    settings = WindowSettings(dict(of_run.values), dict(of_run.problems), given=of_run.given)
     # A variable may refer to a default of the roles.
     with_defaults = variables.of_values({**ROLE_DEFAULTS, **variables.raw})
     for name in _PER_HOST:
         _add(settings, name, _host_value, name, with_defaults, name in variables.raw)
+    settings = _with_given_timeout(settings, with_defaults)
     if variables.raw.get(PLAYBOOK) == "plan" or settings.values.get("nodenet_plan"):
         _add(settings, STORAGE, _storage, with_defaults)
     with suppress(AnsibleActionFail, TypeError):

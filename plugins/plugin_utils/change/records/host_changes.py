@@ -36,6 +36,8 @@ class HostChanges(NamedTuple):
     sent: Mapping[str, Mapping[str, Any]] = {}
     #: See ``HostEvidence``.
     turn: int = 0
+    #: What earlier runs mean for this one: a guard that is still armed, or a rollback of the same change.
+    warnings: Sequence[str] = ()
 
     @classmethod
     def of_modules(cls, host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> HostChanges:

@@ -10,10 +10,11 @@ import json
 import os
 import pickle
 import shutil
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from ...common.files import write_private
@@ -25,6 +26,27 @@ from .host_changes import HostChanges
 _FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
 #: The names of the reviews of the two playbooks. Each use of a role has a name of its own.
 OF_PLAN, OF_APPLY = "plan", "apply"
+
+
+class VerdictNotes(NamedTuple):
+    """What a write needs of a verdict without a refusal."""
+
+    #: Entry and label of each break that is accepted.
+    accepted_breaks: Sequence[list[str]] = ()
+    #: The floating IPs that leave a host, and need not work at once.
+    moving: Sequence[str] = ()
+    #: The old and the new hosts of each floating IP that moves between hosts.
+    moves: Mapping[str, Sequence[str]] = {}
+
+    @classmethod
+    def of(cls, verdict: Verdict) -> VerdictNotes:
+        """Return the notes about a verdict."""
+        return cls([harm.broken.connections for harm in verdict.harms
+                    if harm.broken and harm.ruling == Ruling.ACCEPTED],
+                   [floating.address for floating in verdict.floating_ips
+                    if floating.is_released or (floating.left and floating.after)],
+                   {floating.address: [*floating.left, *floating.joined] for floating in verdict.floating_ips
+                    if floating.left and floating.joined})
 
 
 @dataclass
@@ -46,6 +68,14 @@ class ReviewedUse:
     #: The hosts whose records wait for a verdict, and those whose records later real runs are judged with.
     waiting: list[str] = field(default_factory=list)
     passed: list[str] = field(default_factory=list)
+    #: The ``VerdictNotes`` of the verdict that they have passed together.
+    notes: Sequence[Any] = ()
+    #: For a review: the result of ``serial_batches``.
+    serial_batches: list[dict[str, int]] = field(default_factory=list)
+    #: For a real run: how many batches have written an edit under a guard.
+    written_batches: int = 0
+    #: Whether some of the hosts that were judged last are written under a guard.
+    has_batches: bool = False
 
 
 @dataclass
@@ -66,8 +96,8 @@ class ReviewStore:
     taken_over: list[str] = field(default_factory=list)
     #: The hosts of its running batch that have refused a lockout.
     locked_out: list[str] = field(default_factory=list)
-    #: The hosts of apply, if their batches do not follow the inventory.
-    order: list[str] = field(default_factory=list)
+    #: The batches of apply.
+    batches: list[list[str]] = field(default_factory=list)
     #: What real connections leave out: ``accepted`` and ``moving`` of a ``TrialSet``.
     accepted_breaks: list[list[str]] = field(default_factory=list)
     moving: list[str] = field(default_factory=list)
@@ -94,14 +124,12 @@ class ReviewStore:
         finally:
             os.close(lock)
 
-    def note_exemptions(self, verdict: Verdict) -> None:
+    def note_exemptions(self, notes: VerdictNotes) -> None:
         """Note the connections that may fail after a write, by its verdict."""
-        for harm in verdict.harms:
-            if harm.broken and harm.ruling == Ruling.ACCEPTED and harm.broken.connections not in self.accepted_breaks:
-                self.accepted_breaks.append(harm.broken.connections)
-        moving = {floating.address for floating in verdict.floating_ips
-                  if floating.is_released or (floating.left and floating.after)}
-        self.moving = sorted(moving.union(self.moving))
+        for connections in notes.accepted_breaks:
+            if connections not in self.accepted_breaks:
+                self.accepted_breaks.append(connections)
+        self.moving = sorted({*notes.moving, *self.moving})
 
     def use(self, name: str) -> ReviewedUse | None:
         """Return a use; None if it has no record yet."""
@@ -167,7 +195,7 @@ def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
 def begin_review(review: str) -> None:
     """Forget what an earlier run of the same playbook has found. One command can have several."""
     with ReviewStore.locked() as store:
-        store.taken_over, store.order, store.accepted_breaks, store.moving = [], [], [], []
+        store.taken_over, store.batches, store.accepted_breaks, store.moving = [], [], [], []
         store.locked_out = []
         shutil.rmtree(_folder() / review, ignore_errors=True)
 

@@ -130,6 +130,8 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
+        for warning in record.warnings:
+            fleet.warnings.setdefault(warning, []).append(host)
         if any(module.has_obstacle for module in modules):
             fleet.unwritable.append(host)
         alone[host] = _of_one_host(host, modules, record.joint)

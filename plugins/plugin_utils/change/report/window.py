@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from ...common.report.host_ranges import compact_hosts
 from ...common.variables.variable_table import VARIABLES
-from ..pin.window_settings import WindowSettings
+from ..pin.window_settings import GUARD_TIMEOUT, SERIAL, WindowSettings
 
 #: Returns the value of a setting. Raises ``ValueError``.
 _Value = Callable[[str], Any]
@@ -34,8 +35,9 @@ def describe_window(inventory: Sequence[str], pattern: Any, limit: str | None,
 
 
 def _of_host(settings: WindowSettings) -> dict[str, list[str]]:
-    subjects = {"Strict": _strict, "Batches": _batches, "Guard": _guard, "Probes": _probes,
-                "Refused effects": _refusals}
+    subjects: dict[str, Callable[[_Value], Iterator[str]]] = {
+        "Strict": _strict, "Batches": partial(_batches, settings.given), "Guard": partial(_guard, settings.given),
+        "Probes": _probes, "Refused effects": _refusals}
     lines = {}
     for subject, describe in subjects.items():
         try:
@@ -54,13 +56,16 @@ def _strict(value: _Value) -> Iterator[str]:
         yield "no"
 
 
-def _batches(value: _Value) -> Iterator[str]:
-    yield ", then ".join(map(str, value("nodenet_serial"))) or "100%"
+def _batches(given: Container[str], value: _Value) -> Iterator[str]:
+    sizes = ", then ".join(map(str, value(SERIAL))) or "100%"
+    yield sizes if SERIAL in given else f"{sizes}, and never more nodes than forks"
 
 
-def _guard(value: _Value) -> Iterator[str]:
+def _guard(given: Container[str], value: _Value) -> Iterator[str]:
     if value("nodenet_commit_confirm"):
-        yield f"a node rolls back unless it is confirmed within {value('nodenet_commit_confirm_timeout')} seconds"
+        text = f"a node rolls back unless it is confirmed within {value(GUARD_TIMEOUT)} seconds"
+        can_grow = SERIAL in given and GUARD_TIMEOUT not in given
+        yield f"{text}, or a multiple if its batch has more nodes than forks" if can_grow else text
     else:
         yield "none. A node keeps its new rules even if a probe fails"
 

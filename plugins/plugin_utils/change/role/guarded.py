@@ -11,26 +11,26 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
-from ....module_utils.agent.last_applied import MODULE_ORDER
-from ...common.report.output import show_report
-from ...common.runtime.private_names import hide_source, task_of
+from ....module_utils.commands.prepare_node import MISSING
+from ....module_utils.system.localnet import BEFORE_RULES
+from ...common.node.role_task import with_installation
+from ...common.runtime.inner_action import load_action
+from ...common.runtime.private_names import task_of
 from ...common.runtime.python import NEWER_PYTHON
 from ...common.variables.settings import Options
-from ...common.written import written_modules
-from ..look.clearance import STOPPED, note_refusal, stop_if_refused
-from ..look.host_record import STORED, HostRecord
+from ...common.variables.variable_values import check_node_values
+from ..look.clearance import stop_if_refused
 from ..pin.window_settings import TRIES
 from ..records.host_changes import HostChanges
-from ..records.store import ReviewStore, read_records
-from ..write import outcomes, runs
-from ..write.armed_guards import take_descriptions
-from ..write.guarded import announce_run, begin_write, write_rules
-from ..write.outcomes import Outcome, Outcomes
-from ..write.trials.batch import take_senders
-from ..write.trials.results import summarise_trials
+from ..records.store import read_records
+from ..write import runs
+from ..write.guarded import begin_write, write_rules
+from .rollout import enter_batch
 from .steps import RoleSteps, strategy_out_of_step
+
+#: The key of ``HostRecord.written`` with the result of the package manager.
+_PACKAGES = "packages"
 
 
 def needs_guard(role: RoleSteps, record: HostChanges) -> bool:
@@ -42,6 +42,9 @@ def needs_guard(role: RoleSteps, record: HostChanges) -> bool:
         if obstacle:
             raise ValueError(_refusal(obstacle))
         role.window.check_protections()
+    if not obstacle and BEFORE_RULES in role.record.steps:
+        # The task of the prerequisites makes this check, but it follows the write.
+        check_node_values(role.variables)
     return not obstacle
 
 
@@ -72,66 +75,44 @@ def forbid_changes(role: RoleSteps, module: str, options: Options) -> None:
 
 def begin_role_write(role: RoleSteps) -> dict[str, Any]:
     """Return the result of ``begin_write`` for the changes that the verdict has approved."""
+    enter_batch(role)
     stop_if_refused(role.host, task_of(role.action))
+    if (installed := _install_packages(role)).get("failed"):
+        return installed
     record = read_records(role.record.review, [role.host])[role.host]
-    with ReviewStore.locked() as store:
-        # A node can undo only its last run, so a second use of the role on it is a new one.
-        if all(role.host in hosts for hosts in list(store.role_runs.values())[-1:]):
-            store.role_runs[runs.new_run_id()] = []
-            announce_run(list(store.role_runs)[-1], role.window)
-        run_id = list(store.role_runs)[-1]
-        store.role_runs[run_id].append(role.host)
     python = max((known.result.get(NEWER_PYTHON, "") for known in role.record.results.values()), default="")
-    return {**begin_write(role, role.window, record, run_id, runs.controller_directory(role.variables)),
-            "python": python}
+    folder = runs.controller_directory(role.variables)
+    return {**begin_write(role, role.window, record, role.record.write.run_id, folder), "python": python,
+            "changed": bool(installed.get("changed"))}
 
 
-def write_role_rules(role: RoleSteps, run_id: str, has_trials: bool) -> dict[str, Any]:
-    """Return the result of ``write_rules``, and keep those of the modules for their tasks."""
-    record = role.record
-    record.steps = [step for step in record.steps if step == STORED or step in MODULE_ORDER]
-    record.forget_results()
-    result = write_rules(role, role.window, run_id, has_trials)
-    record.forget_results()
-    record.written = result.pop("modules", {})
-    # The tasks of the modules print it.
+def _install_packages(role: RoleSteps) -> dict[str, Any]:
+    """Install what the look has missed. The guard needs the commands, and a package manager can take long."""
+    if BEFORE_RULES not in role.record.steps:
+        return {}
+    options = role.steps.guesses([BEFORE_RULES]).get(BEFORE_RULES)
+    if options is None or MISSING not in (found := role.steps.result(BEFORE_RULES, options, is_check=True).result):
+        return {}
+    action = load_action(role.action, "prepare_node", "prepare_node", {}, role.variables.templar)
+    installed = role.record.written[_PACKAGES] = dict(action.install(found, options.values, role.variables.raw))
+    return installed
+
+
+def write_role_rules(role: RoleSteps) -> dict[str, Any]:
+    """Return the result of ``write_rules``, without the diffs, which the task of each step prints."""
+    record, installed = role.record, role.record.written.get(_PACKAGES)
+    # A later batch can begin minutes after the look. New packages can show rules that the look could not read.
+    compares_again = role.is_pinned and not record.write.is_first and not (installed and installed.get("changed"))
+    result = write_rules(role, role.window, _looked_plans(role) if compares_again else None)
+    if installed and BEFORE_RULES in record.written:
+        record.written[BEFORE_RULES] = with_installation(record.written[BEFORE_RULES], installed)
+        record.save()
     result.pop("diff", None)
-    record.save()
     return result
 
 
-def note_failure(host: str, outcome: Outcome) -> None:
-    """Keep the outcome of a host for the end of its batch."""
-    record = HostRecord.read(host)
-    record.written, record.outcome = {}, list(outcome)
-    record.save()
-
-
-def end_batch(role: RoleSteps) -> dict[str, Any]:
-    """Print what the connections have shown. After a failure, also print the outcome of each host, and stop all."""
-    hosts, remaining, batch = (list(map(str, role.variables.get(f"ansible_play_{name}")))
-                               for name in ("hosts_all", "hosts", "batch"))
-    records = [record for record in map(HostRecord.read, hosts) if record.review == role.record.review]
-    tried = summarise_trials(take_senders())
-    if not any(record.outcome or (record.needs_guard and record.host not in remaining) for record in records):
-        show_report(tried)
-        return {}
-    table, guards = Outcomes(hosts, check_mode=False), take_descriptions()
-    for record in records:
-        table.host_ended(record.host, _outcome(record, record.host in remaining, record.host in batch))
-    show_report([*guards, *table.format(Display().columns).splitlines(), *tried])
-    # All hosts of the batch fail with this task. If the play rescues or ignores that, later writes still stop.
-    note_refusal(hosts, STOPPED)
-    hide_source(task_of(role.action))
-    return {"failed": True, "msg": STOPPED}
-
-
-def _outcome(record: HostRecord, is_in_play: bool, is_in_batch: bool) -> Outcome:
-    if record.outcome:
-        return Outcome(*record.outcome)
-    if not is_in_play:
-        return Outcome(outcomes.FAILED, record.error or "it has left the run, see above")
-    if modules := written_modules().get(record.host):
-        return Outcome(outcomes.CHANGED, ", ".join(modules))
-    has_changes = any(known.result.get("plan_sha256") for known in record.results.values())
-    return Outcome(outcomes.NOT_REACHED if is_in_batch and has_changes else outcomes.UNCHANGED)
+def _looked_plans(role: RoleSteps) -> dict[str, str]:
+    """Return the ``plan_sha256`` of each module at the look. Those of a followed module change with each pod."""
+    record = read_records(role.record.review, [role.host])[role.host]
+    return {module.name: module.plan_sha256 for module in record.modules
+            if module.is_compared and not module.is_followed}

@@ -10,6 +10,7 @@ reviewed all hosts with ``tasks_from: review``.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -37,11 +38,13 @@ from ..look.clearance import forget_handled_refusal, stop_if_refused, take_refus
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.node_plan import NodePlan, check_node, plain
 from ..records.host_changes import HostChanges
-from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_record, read_records
-from ..write.trials.batch import begin_batch
+from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_record, read_records
+from ..write.earlier_runs import guard_problem, with_earlier_runs
 from .guarded import needs_guard
 from .plan import cluster_note, pin_problem, pins_of_role, remove_last_review
-from .playbook_uses import later_hosts, role_uses
+from .playbook_uses import later_hosts, role_uses, serial_batches
+from .result import note_play
+from .rollout import GUARDED_BY_OTHERS, plan_rollout, stop_after_lost_batch
 from .steps import RoleSteps, strategy_out_of_step
 from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
 from .uses import RecordedUse, joined_record, review_uses
@@ -70,6 +73,7 @@ class HostReview:
 
     def look(self) -> dict[str, Any]:
         """Get the results of all steps in one execution. The result tells the tasks when to judge the changes."""
+        stop_after_lost_batch(self._hosts("ansible_play_hosts_all"))
         record = self._record = HostRecord(self._host, reviews=self._record.reviews)
         record.save()
         forget_values(self._host)
@@ -98,15 +102,26 @@ class HostReview:
         has_modules = bool(role.names()) or not record.are_steps_known
         if has_modules or record.steps:
             self._prepare(role, has_modules)
-        role.look_at_steps(role.demands(is_look=True), self._is_check, self._seeks_lockouts(role))
-        changing = [name for name in role.names()
-                    if name not in record.results or record.results[name].result.get("changed")]
+        changing = self._read_node(role, is_judged=has_modules and not self._is_check)
         if has_modules and not role.is_removal:
-            warn_about_window_variables(role.variables, bool(changing), role.is_plan_given, role.is_guarded)
+            warn_about_window_variables(role.variables, changing, role.is_plan_given, role.is_guarded)
         if self._is_check:
             return role.with_ansible_fields({"is_check": True})
-        changes_under_gate = record.locks_out or (role.needs_verdict and bool(changing))
+        changes_under_gate = record.locks_out or (role.needs_verdict and changing)
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
+
+    def _read_node(self, role: RoleSteps, is_judged: bool) -> bool:
+        """Return whether a module has work to do. ``is_judged``: a verdict follows, if the variables ask for one."""
+        record, is_judged = self._record, is_judged and (role.needs_verdict or role.is_pinned)
+        role.counts_triable = is_judged and role.is_guarded
+        role.look_at_steps(role.demands(is_look=True), self._is_check, self._seeks_lockouts(role), is_judged)
+        results = [record.results[name].result for name in role.names() if name in record.results]
+        record.has_looked = len(results) == len(role.names())
+        if record.other_guard:
+            GUARDED_BY_OTHERS.add(self._host)
+        elif results:
+            GUARDED_BY_OTHERS.discard(self._host)
+        return not record.has_looked or any(result.get("changed") or result.get("failed") for result in results)
 
     def _seeks_lockouts(self, role: RoleSteps) -> bool:
         """Without a verdict, only the host itself would refuse. Ansible may reach it through one that writes."""
@@ -119,13 +134,17 @@ class HostReview:
             if role.report_folder:
                 remove_last_review(role)
             check_gate_values(role.variables, role.is_plan_given)
+            if role.name == "node" and not self._is_check and role.is_guarded:
+                note_play(role)
 
     def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:
         """Return the result of a real run's look. ``judges``: whether the host needs a verdict before it writes."""
         record = self._record
-        for step, known in record.results.items():
-            if known.result.get(STOPS_ROLE):
-                return {"failed": True, "msg": f"{step}: {error_of(known.result)}"}
+        errors = [f"{step}: {error_of(known.result)}" for step, known in record.results.items()
+                  if known.result.get(STOPS_ROLE)]
+        record.error = errors[0] if errors else guard_problem(role)
+        if record.error:
+            return {"failed": True, "msg": record.error}
         marker = marker_of(record.review)
         if judges:
             marker.touch()
@@ -165,6 +184,7 @@ class HostReview:
             use = ReviewedUse(self._record.review, role.name, self._hosts("ansible_play_hosts_all"),
                               later_hosts(uses_so_far), self._is_check and not role.is_removal,
                               count_beyond_limit(self._variables, task_of(self._action)))
+            use.serial_batches = serial_batches() if use.is_part else []
             store.uses.append(use)
         use.report_folder = role.report_folder or use.report_folder
         use.is_pinned |= role.is_pinned
@@ -207,7 +227,7 @@ class HostReview:
         plan = plan._replace(results=role.with_causes(*plan))
         record = plan.record(self._host, role.gate, role.window.shown_losses(self._host))
         modules = [replace(others.get(module.name, module), causes=module.causes) for module in record.modules]
-        return record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster)
+        return with_earlier_runs(role, record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster))
 
     def _earlier_record(self, role: RoleSteps) -> HostChanges:
         if not self._is_check or role.is_removal or self._host in written_modules():
@@ -227,7 +247,10 @@ class HostReview:
                 else:
                     self._judge_writes(store, use, records)
                 statistics = statistics_of(store)
-        return {"refusal": take_refusal(self._host), "needs_guard": self._record.needs_guard, **statistics}
+        write = HostRecord.read(self._host).write
+        batch = {"title": write.title, "forks": write.forks, "is_first": write.is_first} if write.batch else {}
+        return {"refusal": take_refusal(self._host), "batch": batch, "has_batches": bool(use and use.has_batches),
+                **statistics}
 
     def refuse(self) -> dict[str, Any]:
         """Fail on a host whose summary has a refusal."""
@@ -235,34 +258,63 @@ class HostReview:
         return {}
 
     def _judge_writes(self, store: ReviewStore, use: ReviewedUse, records: list[HostRecord]) -> None:
-        """Judge the hosts with those that have been written or will be, as far as an earlier review has read them."""
-        own, use.waiting, passed = use.waiting, [], store.passed(use.role)
+        """Approve the waiting hosts unless they are refused, and give those that need a guard their batches."""
+        changes, use.waiting, use.has_batches = read_records(use.name, use.waiting), [], False
         marker_of(use.name).unlink(missing_ok=True)
+        notes = self._earlier_verdict(store, use, changes) or self._new_verdict(store, use, changes)
+        if notes is None:
+            return
+        store.note_exemptions(notes)
+        approved = [record for record in records if not changes[record.host].error]
+        if any(record.needs_guard for record in approved):
+            plan_rollout(RoleSteps(self._action, self._variables, self._record), store, use, approved, changes, notes)
+        use.has_batches = any(record.write.batch for record in approved)
+        for record in approved:
+            record.approved = record.judged
+            record.save()
+
+    def _earlier_verdict(self, store: ReviewStore, use: ReviewedUse,
+                         changes: Mapping[str, HostChanges]) -> VerdictNotes | None:
+        """Return the verdict of an earlier play, if that has judged the same changes with the same other hosts."""
+        reviews = [other for other in store.uses if other.role == use.role and other.passed]
+        if len(reviews) != 1 or not reviews[0].notes:
+            return None
+        [review], writing = reviews, {*self._hosts("ansible_play_hosts"), *use.later_hosts}
+        if not changes.keys() <= {*review.passed} <= writing.difference(RUN.failed_hosts() or ()):
+            return None
+        for host, reviewed in read_records(review.name, changes).items():
+            if changes[host].error or reviewed.error or changes[host].evidence() != reviewed.evidence():
+                return None
+        return VerdictNotes(*review.notes)
+
+    def _new_verdict(self, store: ReviewStore, use: ReviewedUse,
+                     changes: Mapping[str, HostChanges]) -> VerdictNotes | None:
+        """Judge the hosts with those that have been written or will be, as far as an earlier review has read them.
+
+        Return None if they are refused.
+        """
+        passed = store.passed(use.role)
         writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules()}
-        others = sorted(writing.intersection(passed).difference(own, RUN.failed_hosts() or ()))
+        others = sorted(writing.intersection(passed).difference(changes, RUN.failed_hosts() or ()))
         known = {host: read_records(passed[host].name, [host])[host] for host in others}
-        [review] = review_uses([RecordedUse(use, {**known, **read_records(use.name, own)})],
-                               is_whole=len(role_uses()) < 2)
-        is_shown_by_earlier_play = bool(others) and all(host in passed for host in own)
+        [review] = review_uses([RecordedUse(use, {**known, **changes})], is_whole=len(role_uses()) < 2)
+        is_shown_by_earlier_play = bool(others) and all(host in passed for host in changes)
         if review.is_refused or not is_shown_by_earlier_play:
             show_review(store, review)
         if review.is_refused:
-            return
-        store.note_exemptions(review.fleet.verdict)
-        begin_batch()
-        for record in records:
-            if record.host not in review.fleet.failed:
-                record.approved = record.judged
-                record.save()
-        use.passed += {host for floating in review.fleet.verdict.floating_ips for host in floating.joined} & {*own}
+            return None
+        verdict = review.fleet.verdict
+        use.passed += {host for floating in verdict.floating_ips for host in floating.joined} & changes.keys()
+        return VerdictNotes.of(verdict)
 
     def _covered_records(self, use: ReviewedUse) -> list[HostRecord]:
-        """Add the hosts that have failed to a use, and return the records of those that have begun it."""
-        remaining = self._hosts("ansible_play_hosts")
-        records = [record for record in map(HostRecord.read, use.hosts) if record.review == use.name]
-        add_failed_hosts(use, set(use.hosts).difference(remaining, (record.host for record in records)))
+        """Add the hosts that have failed to a use, and return the records of those that wait for a verdict."""
+        left = set(use.hosts).difference(self._hosts("ansible_play_hosts"))
+        hosts = [host for host in use.hosts if host in left or host in use.waiting]
+        records = [record for record in map(HostRecord.read, hosts) if record.review == use.name]
+        add_failed_hosts(use, left.difference(record.host for record in records))
         for record in records:
-            if record.stage == ReviewStage.OPEN and record.host not in remaining:
+            if record.stage == ReviewStage.OPEN and record.host in left:
                 add_record(use, HostChanges(record.host, error=record.error or _LEFT))
         return [record for record in records if record.host in use.waiting]
 

@@ -15,7 +15,7 @@ from ...common.report.results import error_of
 from ...common.runtime.private_names import task_of
 from ...common.variables.evaluated_once import HAS_LOOK
 from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
-from ..look.clearance import forget_handled_refusal
+from ..look.clearance import forget_handled_refusal, is_refused
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import needs_stored
 from ..records.store import marker_of
@@ -53,7 +53,9 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         result = role.run_for_task(module, options, role.demands())
         if is_reviewed:
             _add_to_review(role, module, result)
-        elif not (is_check or result.get("failed")) and role.names()[-1:] in ([], [module]):
+        elif result.get("failed"):
+            record.error = f"{module}: {error_of(result)}"
+        elif not is_check and role.names()[-1:] in ([], [module]):
             end_failed_attempt(variables)
         return dict(action.with_loop_warning(result, options, variables.raw))
 
@@ -61,7 +63,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         result = run_task(task_of(action), variables, run_module, find_stored)
     except AnsibleError as error:
         # The summary names the error, also if the play ignores or rescues it.
-        record.error = f"{module}: {error.message}" if is_reviewed else ""
+        record.error = "" if is_refused(host) else f"{module}: {error.message}"
         raise
     finally:
         if not is_reviewed:

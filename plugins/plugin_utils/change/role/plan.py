@@ -83,7 +83,8 @@ def pin_problem(role: RoleSteps) -> str:
     plan = role.window.plan
     if plan is None:
         return ""
-    if weaker := first_of(plan.weaker_settings(role.host, role.window.settings, 1), ". "):
+    hosts = len(role.variables.raw["ansible_play_hosts_all"])
+    if weaker := first_of(plan.weaker_settings(role.host, role.window.settings, hosts), ". "):
         return less_protection(weaker)
     # If the plan has no snapshot or the host has no node_cluster, only the hashes of the node's changes are compared.
     if plan.has_snapshot and not plan.is_followed(role.host) and (cluster := _node_cluster(role)):

@@ -17,6 +17,7 @@ from ansible.template import Templar
 from ...common.runtime.private_names import inventory_of
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
+from ..write.batches import BatchLimits, plan_batches
 
 _ROLES = ("metal.nodenet.node", "metal.nodenet.kube_nat", "metal.nodenet.calico_nat")
 _WITH_REVIEW = (None, "main", "review", "main.yml", "review.yml")
@@ -32,11 +33,25 @@ class RoleUse(NamedTuple):
 
     def hosts(self) -> list[str]:
         """Return the hosts of the play within ``--limit``; none if they are not known yet."""
-        manager = self.play.get_variable_manager()
         with suppress(AnsibleError):
-            pattern = evaluate(Templar(self.play.get_loader(), manager.get_vars(play=self.play)), self.play.hosts)
-            return [host.name for host in inventory_of(manager).get_hosts(pattern, ignore_restrictions=True)]
+            hosts = inventory_of(self.play.get_variable_manager()).get_hosts(
+                self._keyword(self.play.hosts), ignore_restrictions=True, order=self._keyword(self.play.order))
+            return [host.name for host in hosts]
         return []
+
+    def batches(self) -> dict[str, int]:
+        """Return the number of each host's batch; nothing if the play has no ``serial``, or it is not known yet."""
+        with suppress(AnsibleError, ValueError):
+            if serial := self._keyword(self.play.serial):
+                hosts = self.hosts()
+                limits = BatchLimits(serial if isinstance(serial, list) else [serial], True, 0, len(hosts))
+                return {host: number for number, batch in enumerate(plan_batches(hosts, {}, (), limits))
+                        for host in batch}
+        return {}
+
+    def _keyword(self, value: Any) -> Any:
+        variables = self.play.get_variable_manager().get_vars(play=self.play) if value else {}
+        return evaluate(Templar(self.play.get_loader(), variables), value)
 
     def value(self, name: str) -> Any:
         """Return what the playbook gives a variable there, without evaluation."""
@@ -59,6 +74,11 @@ def later_hosts(uses_so_far: int) -> list[str]:
     rest = [use for use in role_uses() if use.distance == 0][uses_so_far:]
     rest += [use for use in role_uses() if use.distance > 0]
     return list(dict.fromkeys(host for use in rest for host in use.hosts()))
+
+
+def serial_batches() -> list[dict[str, int]]:
+    """Return the batch of each host, for the running play and each later one that has ``serial``."""
+    return list(filter(None, (use.batches() for use in role_uses() if use.distance >= 0)))
 
 
 def _tasks(items: Iterable[Any]) -> Iterator[Any]:

@@ -5,11 +5,15 @@
 
 from __future__ import annotations
 
+import json
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+import ansible.constants as C
+
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ...common.files import once_per_run
 from ...common.runtime.inner_action import module_defaults
 from ...common.runtime.private_names import inherited_tags, task_of
 from ...common.variables.resolver import resolve
@@ -20,7 +24,7 @@ from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import steps_of_node
 from ..look.modules import Demands, NodeModules
 from ..pin.window import Window
-from ..pin.window_settings import TRIES, role_settings
+from ..pin.window_settings import SERIAL, TRIES, given_batch_sizes, role_settings
 from ..records.store import ReviewStore
 
 _GROUP = "group/metal.nodenet.nodenet"
@@ -89,20 +93,32 @@ class RoleSteps(NodeModules):
     @cached_property
     def window(self) -> Window:
         """What the plan that the role saves or enforces demands of the host. Raises ``ValueError``."""
-        return Window(role_settings(self.variables, self.name, self.is_pinned, bool(self.report_folder)))
+        return Window(role_settings(self.variables, self.name, self.is_pinned, bool(self.report_folder),
+                                    self._batch_sizes))
+
+    def _batch_sizes(self) -> list[int | str] | None:
+        """Return ``nodenet_serial``, which has one value for all hosts of a use of the role."""
+        def read(_path: str) -> str:
+            is_of_play = is_set_beside_inventory(SERIAL, self.variables, self._task)
+            return json.dumps(given_batch_sizes(self.variables, self._task.get_play().hosts, is_of_play))
+
+        sizes: list[int | str] | None = json.loads(
+            once_per_run(C.DEFAULT_LOCAL_TMP, f"{SERIAL} {self.record.review}", (), read))
+        return sizes
 
     def demands(self, is_look: bool = False) -> Demands:
         """Return what the running task requires of the modules. A check leaves refusals to its summary."""
         is_reviewed = bool(self._task.check_mode) and self.record.stage == ReviewStage.OPEN
+        is_compared = is_reviewed or (is_look and self.is_pinned)
         return Demands(is_judged_later=is_look or is_reviewed, is_pinned=self.is_pinned,
-                       review=is_reviewed and self.window.separates_endpoints)
+                       review=is_compared and self.window.separates_endpoints)
 
     def result_without_write(self, module: str, options: Options) -> dict[str, Any] | None:
         """Return the result of a module in check mode; None if its task has its final result already."""
         known = self.record.results.get(module)
         if known and known.answers(options.values, is_check=False):
             return None
-        return self._steps.result(module, options, is_check=True).result
+        return self.steps.result(module, options, is_check=True).result
 
     def names(self) -> list[str]:
         """Return the modules that the look has expected."""

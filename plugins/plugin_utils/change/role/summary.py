@@ -18,18 +18,21 @@ import ansible.constants as C
 from ansible import context
 from ansible.utils.display import Display
 
+from ...common.node.role_task import take_notes
 from ...common.report import output
 from ...common.report.output import show_report
 from ...common.runtime.running_playbook import RunState
 from ...common.written import take_stranded_addresses, written_modules, written_so_far
 from ..look.clearance import STOPPED, note_refusal
 from ..records.host_changes import HostChanges
-from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_records, remove_files
+from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records, remove_files
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
 from ..write.armed_guards import take_descriptions
 from .plan import save_review
+from .result import has_result, outcomes_of_role, show_result
+from .rollout import GUARDED_BY_OTHERS, stop_after_lost_batch
 from .uses import RecordedUse, UseReview, review_uses
 
 #: Ansible's exit code if a task has failed.
@@ -49,7 +52,7 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> bool:
     [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))])
     saved = _save(store, _of_command(store)[-1]) if use.report_folder else ([], "")
     show_review(store, review, *saved)
-    use.passed = [] if review.is_refused else hosts
+    use.passed, use.notes = [] if review.is_refused else hosts, VerdictNotes.of(review.fleet.verdict)
     return review.is_refused
 
 
@@ -153,8 +156,15 @@ def finish_command() -> None:
     """
     try:
         is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
-        if not output.printed_at_end and ReviewStore.read().role_runs and (guards := take_descriptions()):
+        if notes := take_notes():
+            show_report(notes)
+        # Ansible counts no failure for a host that ``meta: end_host`` has taken out of its batch.
+        is_refused |= bool(stop_after_lost_batch(())) and RUN.has_succeeded()
+        table = outcomes_of_role(RUN) if has_result() else None
+        if (table or GUARDED_BY_OTHERS.all()) and not output.printed_at_end and (guards := take_descriptions()):
             show_report(guards)
+        if table:
+            show_result(table)
         if stranded := take_stranded_addresses():
             show_report(stranded, red=stranded)
     except BaseException:

@@ -15,7 +15,7 @@ from ...common.report.groups import ModuleResult
 from ..judge.evidence import JointResult
 from ..pin.pins import joined_pins
 from ..records.host_changes import HostChanges
-from ..records.store import ReviewedUse
+from ..records.store import ReviewedUse, VerdictNotes
 from ..report.fleet import Fleet, judge_fleet
 from ..report.refusal import unused_warnings
 
@@ -91,7 +91,17 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
             if record.modules:
                 clusters.add(record.cluster)
     fleet = _judged(changes, max(use.beyond_limit for use, _records in uses), len(changes) == len(hosts), is_whole)
+    plays = [batches for use, _records in uses for batches in use.serial_batches]
+    fleet.warnings.update(_separated_moves(fleet, plays))
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict)
+
+
+def _separated_moves(fleet: Fleet, plays: Sequence[Mapping[str, int]]) -> dict[str, list[str]]:
+    """Return the hosts by warning, for each floating IP whose old and new host are in different batches of a play."""
+    return {f"the floating IP {address} moves between hosts that serial puts into different batches, so it can be down "
+            "between them. Remove serial: with node_probe_expectations, the role writes them in one batch": list(hosts)
+            for address, hosts in VerdictNotes.of(fleet.verdict).moves.items()
+            if any(len({batches[host] for host in hosts if host in batches}) > 1 for batches in plays)}
 
 
 def _changes_of(host: str, by_turn: Mapping[int, HostChanges], is_unreached: bool) -> HostChanges:
@@ -122,7 +132,8 @@ def joined_record(host: str, records: Sequence[HostChanges]) -> HostChanges:
         joined = HostChanges(host, modules, _joined_result(earlier, later.joint),
                              shown=later.shown or joined.shown, sent={**joined.sent, **later.sent},
                              pins=joined_pins(joined.pins, later.pins),
-                             cluster=later.cluster if later.pins else joined.cluster)
+                             cluster=later.cluster if later.pins else joined.cluster,
+                             warnings=list(dict.fromkeys([*joined.warnings, *later.warnings])))
     return joined
 
 

@@ -8,7 +8,10 @@ The action plugin ``commit_guard`` notes each guard in a file. An interrupted ta
 
 from __future__ import annotations
 
+import getpass
 import json
+import os
+import platform
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -44,6 +47,15 @@ def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
         notes.discard(host)
         RUNNING_GUARDS.discard(host)
     return result
+
+
+def user_and_host() -> str:
+    """Return who runs Ansible, such as ``admin@control``."""
+    try:
+        user = getpass.getuser()
+    except (KeyError, OSError):
+        user = str(os.getuid())
+    return f"{user}@{platform.node()}"
 
 
 def note_guard(host: str, guard: Mapping[str, Any]) -> None:

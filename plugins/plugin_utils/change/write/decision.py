@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Any
 
 from ....module_utils.reconcile.result import LOCKOUTS
@@ -15,7 +15,7 @@ from ..look.modules import NodeModules
 from ..look.node_plan import NodePlan, check_node, refused_task
 from ..pin.window import Window
 from ..records.host_changes import HostChanges
-from ..records.store import OF_APPLY, ReviewStore, read_record, read_records
+from ..records.store import OF_APPLY, ReviewStore, VerdictNotes, read_record, read_records
 from ..report.refusal import harm_texts, refusal, with_advice
 
 
@@ -27,7 +27,7 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
         record = plan.record(modules.host, modules.gate, window.shown_losses(modules.host))
         verdict = judge_alone(record, modules.variables.get("ansible_play_hosts_all"))
         with ReviewStore.locked() as store:
-            store.note_exemptions(verdict)
+            store.note_exemptions(VerdictNotes.of(verdict))
             if locks_out and verdict.refused:
                 store.locked_out.append(modules.host)
         if verdict.refused:
@@ -46,12 +46,3 @@ def judge_alone(record: HostChanges, hosts: Iterable[str]) -> Verdict:
     others = {name: other.joint.paths for name, other in read_records(OF_APPLY, hosts).items() if other.joint.paths}
     others.pop(host, None)
     return judge({host: evidence}, taken_over=taken_over, other_paths=others)
-
-
-def canary_first(hosts: Sequence[str], records: Iterable[HostChanges]) -> list[str]:
-    """Return the hosts with those first whose rules change, by these records; none if that is their order already."""
-    # With current endpoints, moved pods change each node. The edit under review may concern only some.
-    ranks = {record.host: 0 if any(module.review.get("changes", True) for module in changing) else 1
-             for record in records if (changing := [module for module in record.modules if module.plan_sha256])}
-    ordered = sorted(hosts, key=lambda host: ranks.get(host, 2))
-    return [] if ordered == list(hosts) else ordered

@@ -12,20 +12,24 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
 from ...common.runtime.time_limit import TIMED_OUT
 from ...common.written import note_rollback
+from ..look.host_record import GuardStage, HostWrite
 from . import outcomes
 from .outcomes import Outcome
 from .trials.batch import senders_of_batch
 from .trials.results import effect_of_rollback
 
 
-def failed_outcome(host: str, failure: Mapping[str, Any], rollback: Mapping[str, Any], is_armed: bool,
-                   is_confirmed: bool) -> tuple[Outcome, str]:
-    """Return the outcome for the table, and the whole message.
+def describe_failure(failure: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what the outcome needs of the name, the action and the result of a task."""
+    result = failure["result"]
+    return {"error": _error_of_task(failure).removesuffix("."), "refused": bool(result.get("refused")),
+            "unreachable_node": bool(result.get("unreachable_node"))}
 
-    ``failure``: the name, the action and the result of the task. ``rollback``: the result of the rollback after it.
-    """
-    error = _error_of_task(failure).removesuffix(".") + (_delay_of_batch(host) if is_armed else "")
-    outcome, note = _after_failure(host, failure["result"], rollback, is_confirmed)
+
+def failed_outcome(host: str, write: HostWrite) -> tuple[Outcome, str]:
+    """Return the outcome for the table, and the whole message."""
+    error = write.failure["error"] + ("" if write.stage == GuardStage.NONE else _delay_of_batch(host))
+    outcome, note = _after_failure(host, write.failure, write.rollback, write.stage == GuardStage.CONFIRMED)
     if outcome != outcomes.ROLLED_BACK:
         return Outcome(outcome, error + note), f"{host}: {error}{note}"
     note_rollback(host)

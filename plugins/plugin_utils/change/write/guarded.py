@@ -9,30 +9,50 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from typing import Any
 
-from ansible.errors import AnsibleError
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.utils.display import Display
 
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.messages import printable
+from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
 from ...common.report.diff import with_explained_diff
 from ...common.report.output import show
+from ...common.report.results import UNREACHABLE, error_of
 from ...common.runtime.private_names import connection_of, hide_source, task_of
+from ...common.variables.settings import Options
 from ..look.connection import reconnect
+from ..look.host_record import GuardStage
+from ..look.host_steps import GUARD, PERSISTENCE
 from ..look.modules import Demands, NodeModules, failure_of, task_result
 from ..look.node_plan import refused_task
 from ..pin.window import Window
+from ..pin.window_settings import GUARD_TIMEOUT
 from ..records.host_changes import HostChanges
 from . import runs
+from .armed_guards import noting_guard, user_and_host
 from .commands import rollback_command
+from .earlier_runs import marks_of
+from .failure import describe_failure
+from .running_batch import LEAST_SECONDS, RunningBatch
 from .trials.steps import problem_after_write, problem_before_write, try_before
 
+#: The part of a wave's time that each sender gets. Writers send at the same time, and the others one by one.
+_SHARE_OF_GUARD = 1 / 4
+#: What messages call the steps that are no modules.
+_TITLES = {BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet"}
+_Results = dict[str, dict[str, Any]]
 
-def announce_run(run_id: str, window: Window) -> None:
+
+def announce_run(run_id: str, seconds: int) -> None:
     """Print how to undo a run. A controller that is killed cannot say this later."""
     show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
-         f"{window.guard_timeout} seconds after its change began. To undo the whole run:\n"
-         f"  {rollback_command(run_id)}")
+         f"{seconds} seconds after its change began. To undo the whole run:\n  {rollback_command(run_id)}")
 
 
 def begin_write(modules: NodeModules, window: Window, record: HostChanges, run_id: str, folder: str) -> dict[str, Any]:
@@ -42,63 +62,172 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, run_i
     """
     changes = [module.name for module in record.modules if module.changed]
     is_real = bool(changes) and not task_of(modules.action).check_mode
-    has_trials = is_real and window.tries_connections and any(module.plan_sha256 for module in record.modules)
-    if has_trials and (error := try_before(modules, window, record)):
+    write, batch, start = modules.record.write, RunningBatch.read(), time.monotonic()
+    write.run_id, write.marks = run_id, marks_of(record.modules)
+    write.has_trials = is_real and window.tries_connections and any(module.plan_sha256 for module in record.modules)
+    write.has_probes = is_real and bool(window.probes or window.probe_tasks)
+    modules.record.save()
+    seconds = max(LEAST_SECONDS, window.guard_seconds(batch.waves) / batch.waves * _SHARE_OF_GUARD)
+    if write.has_trials and (error := try_before(modules, window, record, seconds)):
         return {"failed": True, "msg": f"the connections cannot be tried: {error}"}
     if is_real and window.has_guard:
+        # The write plans again, as the look did, and the connections are repeated after it.
+        batch.warn_if_too_slow(window, modules.record.seconds + time.monotonic() - start)
         try:
             runs.save_last_run(folder, run_id, modules.host)
         except OSError as problem:
             Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: {problem.strerror}. A rollback with "
                               "--limit must name it in nodenet_rollback_run")
-    variant = "_with_tasks" if window.probe_tasks else ""
-    return {"changes": changes, "probes": window.probes, "probe_tasks": window.probe_tasks, "run_id": run_id,
-            "has_trials": has_trials, "variant": "_with_trials" if has_trials else variant}
+    return {"changes": changes, "probes": window.probes, "probe_tasks": window.probe_tasks,
+            "has_probes": write.has_probes, "has_trials": write.has_trials}
 
 
-def write_rules(modules: NodeModules, window: Window, run_id: str, has_trials: bool) -> dict[str, Any]:
-    """Arm the guard and write, so that no guard runs while its node waits for the others of the batch.
+def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] | None = None) -> dict[str, Any]:
+    """Arm the guard and run all steps that it protects in one execution. Return the diffs of all steps.
 
-    Return the diffs of all modules. ``armed`` is the run whose guard is armed, also after a failure.
+    So no guard runs while its node waits for the others of the batch. The record keeps the result of each step.
+    ``plans``: see ``HostSteps.write``.
     """
-    if has_trials and (refusal := refused_task(problem_before_write())):
+    record, write = modules.record, modules.record.write
+    if write.has_trials and (refusal := refused_task(problem_before_write())):
         return refusal
-    armed, start = "", time.monotonic()
-    if window.has_guard:
-        result = modules.guard({"state": "armed", "run_id": run_id, "timeout": window.guard_timeout},
-                               {"timeout": "nodenet_commit_confirm_timeout"})
-        if result.get("failed"):
-            return failure_of("commit_guard", result)
-        armed = run_id
+    seconds, start = window.guard_seconds(RunningBatch.read().waves), time.monotonic()
+    results: _Results = {}
+    is_check = bool(task_of(modules.action).check_mode)
+    demands = Demands(is_judged_later=False, guard=write.run_id if window.has_guard else "",
+                      is_pinned=bool(window.plan_name))
     try:
-        result = _write(modules, Demands(is_judged_later=False, guard=armed, is_pinned=bool(window.plan_name)))
+        steps = _guarded_steps(modules, demands)
+        if window.has_guard:
+            arming = {"state": "armed", "timeout": seconds, "controller": user_and_host(), **agent_arguments()}
+            steps = {GUARD: _guard_options(modules, arming), **steps}
+        failure = _run_steps(modules, steps, results, plans)
     except AnsibleError as error:
-        result = {"failed": True, "msg": error.message}
-    if armed and not result.get("failed") and not task_of(modules.action).check_mode:
-        note_guard(modules.host, start, float(window.guard_timeout))
-    return {**result, "armed": armed}
-
-
-def _write(modules: NodeModules, demands: Demands) -> dict[str, Any]:
-    results: dict[str, dict[str, Any]] = {}
-    for name, result in modules.run(demands):
-        results[name] = result
-        if result.get("failed"):
-            # Ansible prints the whole result of a failed task.
-            return {**failure_of(name, result), **task_result(results, modules.facts), "modules": {}}
-    # The next task then proves that new connections work.
-    reconnect(connection_of(modules.action))
-    changes = [name for name, result in results.items() if result.get("changed")]
-    diff = [entry for result in results.values() for entry in with_explained_diff(result).get("diff") or ()]
-    return {**task_result(results, modules.facts), "changed": bool(changes), "changes": changes, "diff": diff}
-
-
-def confirm_write(modules: NodeModules, run_id: str, has_trials: bool) -> dict[str, Any]:
-    """Keep the new rules of a node, unless the trials of its batch speak against that."""
-    if has_trials and (problem := problem_after_write(modules.action, modules.variables)):
-        hide_source(task_of(modules.action))
-        return {"failed": True, "msg": problem}
-    result = modules.guard({"state": "confirmed", "run_id": run_id}, {})
-    if result.get("failed"):
-        return {**failure_of("commit_guard", result), "msg": f"{task_of(modules.action).name}: {result.get('msg')}"}
+        failure = _failure_of_execution(error)
+    # If the answer of the node is lost, it may have armed the guard.
+    may_be_armed = not results[GUARD].get("failed") if GUARD in results else modules.steps.has_reached_node
+    if window.has_guard and may_be_armed:
+        write.stage = GuardStage.ARMED
+    result = _task_result(modules, results, failure)
+    record.forget_results()
+    record.written = {} if failure else {**result.pop("modules", {}), **_of_other_steps(results)}
+    record.save()
+    if not failure:
+        if window.has_guard and not is_check:
+            note_guard(modules.host, start, float(seconds))
+        # The next task then proves that new connections work.
+        reconnect(connection_of(modules.action))
     return result
+
+
+def _guarded_steps(modules: NodeModules, demands: Demands) -> dict[str, Options]:
+    """Return the options of the modules, between those of the two steps that set sysctls."""
+    record, options = modules.record, modules.judged_options(demands)
+    # Apply has run the first of them before it has determined the changes.
+    stages = [BEFORE_RULES, AFTER_RULES] if modules.IS_ROLE else [AFTER_RULES]
+    prepared = modules.steps.guesses([stage for stage in stages if stage in record.steps])
+    if before := prepared.get(BEFORE_RULES):
+        options = {BEFORE_RULES: before._replace(values={**before.values, "install": False}), **options}
+    after = prepared.get(AFTER_RULES)
+    if after and after.values["route_localnet"] == "auto" and not task_of(modules.action).check_mode:
+        options[AFTER_RULES] = after
+    modules.steps.has_reached_node = False
+    return options
+
+
+def _guard_options(modules: NodeModules, arguments: Mapping[str, Any]) -> Options:
+    return Options({**arguments, "run_id": modules.record.write.run_id,
+                    "state_dir": modules.variables.read("node_state_dir")},
+                   {"state_dir": "node_state_dir", "timeout": GUARD_TIMEOUT})
+
+
+def _run_steps(modules: NodeModules, steps: Mapping[str, Options], results: _Results,
+               plans: Mapping[str, str] | None = None) -> dict[str, Any]:
+    """Put the result of each step into ``results``. Return the failure of a step, if there is one."""
+    is_check = bool(task_of(modules.action).check_mode)
+    pending = modules.steps.write(steps, is_check, plans)
+    if GUARD in steps:
+        results[GUARD] = noting_guard(modules.host, steps[GUARD].values, is_check, lambda: next(pending)[1])
+    for step, result in pending:
+        results[step] = modules.written_result(step, steps[step], result) if step in MODULE_ORDER else result
+    for step, result in results.items():
+        if step == GUARD and result.get("refused"):
+            return result
+        if result.get("failed"):
+            message = result.get("msg") if step in MODULE_ORDER else steps[step].name_variables(error_of(result))
+            return failure_of(_TITLES.get(step, step), {**result, "msg": message})
+    return {}
+
+
+def _failure_of_execution(error: AnsibleError) -> dict[str, Any]:
+    if isinstance(error, AnsibleConnectionFailure):
+        return {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable_node": True}
+    return {"failed": True, "msg": error.message}
+
+
+def _of_other_steps(results: _Results) -> _Results:
+    return {step: result for step, result in results.items() if step not in (GUARD, *MODULE_ORDER)}
+
+
+def _task_result(modules: NodeModules, results: _Results, failure: Mapping[str, Any]) -> dict[str, Any]:
+    of_modules = {step: result for step, result in results.items() if step in MODULE_ORDER}
+    result = modules.with_ansible_fields(task_result(of_modules, modules.facts))
+    # Apply has no task that would show the warnings of route_localnet.
+    for step in (GUARD,) if modules.IS_ROLE else (GUARD, AFTER_RULES):
+        for warning in results.get(step, {}).get(WARNINGS) or ():
+            Display().warning(printable(f"{modules.host}: {warning}"))
+    if failure:
+        # Ansible prints the whole result of a failed task.
+        return {**{key: value for key, value in failure.items() if key != WARNINGS}, **result, "modules": {}}
+    return {**result, **_changes_in(results)}
+
+
+def _changes_in(results: _Results) -> dict[str, Any]:
+    changed = {step: with_explained_diff(result) if step in MODULE_ORDER else result
+               for step, result in results.items() if step != GUARD and result.get("changed")}
+    return {"changed": bool(changed), "changes": [step for step in changed if step in MODULE_ORDER],
+            "diff": [entry for result in changed.values() for entry in result.get("diff") or ()]}
+
+
+def confirm_write(modules: NodeModules) -> dict[str, Any]:
+    """Keep the new rules of a node, unless the trials of its batch speak against that.
+
+    The same execution installs what restores the rules, so a node is complete even if a later batch ends the run.
+    """
+    record, task = modules.record, task_of(modules.action)
+    if record.write.has_trials and (problem := problem_after_write(modules.action, modules.variables)):
+        hide_source(task)
+        return {"failed": True, "msg": problem}
+    steps = {GUARD: _guard_options(modules, {"state": "confirmed"}),
+             **modules.steps.guesses([PERSISTENCE] if PERSISTENCE in record.steps else [])}
+    results: _Results = {}
+    try:
+        reconnect(connection_of(modules.action))
+        failure = _run_steps(modules, steps, results)
+    except AnsibleError as error:
+        failure = _failure_of_execution(error)
+    if GUARD in results and not results[GUARD].get("failed"):
+        record.write.stage = GuardStage.CONFIRMED
+    elif not failure.get("unreachable_node"):
+        failure["msg"] = f"{task.name}: {failure['msg'].removeprefix(f'{GUARD}: ')}"
+    record.forget_results()
+    record.written.update({} if failure else _of_other_steps(results))
+    record.save()
+    result = _task_result(modules, results, failure)
+    return result if failure else {**result, "changed": results[GUARD]["changed"], "diff": []}
+
+
+def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, Any]:
+    """Roll back a host on which a task has failed. The end of its batch reports the first error, so this never fails.
+
+    ``failure``: the name, the action and the result of that task.
+    """
+    record, write = modules.record, modules.record.write
+    write.failure, record.written = describe_failure(failure), {}
+    result: dict[str, Any] = {"skipped": True}
+    if write.stage == GuardStage.ARMED:
+        result = modules.guard({"state": "rolled_back", "run_id": write.run_id})
+    write.rollback = {key: value for key, value in result.items() if key != "diff"}
+    record.save()
+    shown = {key: value for key, value in result.items() if key in ("changed", "diff", "warnings")}
+    return {**shown, "tries_again": write.has_trials and write.stage == GuardStage.ARMED}

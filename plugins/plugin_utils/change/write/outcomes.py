@@ -35,6 +35,9 @@ class Outcome(NamedTuple):
     details: str = ""
 
 
+WITHOUT_RULES = Outcome(CHANGED, "no rules; packages, sysctls or files")
+
+
 class Outcomes:
     """Follows the results of all tasks. Ansible runs no task on a host that it has lost, so no task can do this."""
 
@@ -58,7 +61,7 @@ class Outcomes:
     def host_ended(self, host: str, outcome: Outcome) -> None:
         """Record the end of a host. Its outcome tells only about rules, so other changes are added."""
         if outcome.result == UNCHANGED and host in self._changed:
-            outcome = Outcome(CHANGED, "no rules; packages, sysctls or files")
+            outcome = WITHOUT_RULES
         self._outcomes[host] = outcome
         self._open.discard(host)
 
@@ -69,21 +72,37 @@ class Outcomes:
         if "outcomes" not in result:
             self._outcomes.update(dict.fromkeys(self._open, Outcome(NOT_REACHED, error_of({**result, "failed": True}))))
 
-    def format(self, columns: int) -> str:
-        """Return the table with one row for hosts with the same outcome, and a line with their numbers."""
+    @property
+    def by_host(self) -> Mapping[str, Outcome]:
+        """The outcome of each host so far."""
+        return self._outcomes
+
+    def rows(self) -> list[tuple[str, str, str]]:
+        """Return the header, and one row for the hosts with the same outcome."""
+        return [("result", "nodes", "details"),
+                *((outcome.result, compact_hosts(hosts), outcome.details) for outcome, hosts in self._groups().items())]
+
+    def count(self) -> str:
+        """Return the line with the number of hosts for each result."""
+        counts = Counter(outcome.result for outcome, hosts in self._groups().items() for _host in hosts)
+        total = "1 node" if len(self._outcomes) == 1 else f"{len(self._outcomes)} nodes"
+        return f"{total}: {', '.join(f'{count} {name}' for name, count in counts.items())}"
+
+    def _groups(self) -> dict[Outcome, list[str]]:
         groups: dict[Outcome, list[str]] = {}
         for host, outcome in sorted(self._outcomes.items(), key=lambda item: _ORDER.index(item[1].result)):
             if self._check_mode and outcome.result == CHANGED:
                 outcome = outcome._replace(result="would change")
             groups.setdefault(outcome, []).append(host)
-        rows = [("result", "nodes", "details"),
-                *((one.result, compact_hosts(hosts), one.details) for one, hosts in groups.items())]
+        return groups
+
+    def format(self, columns: int) -> str:
+        """Return the table for the terminal, and the line with the numbers."""
+        rows = self.rows()
         first, second = (min(_MAX_NODES_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1))
         indent, lines = first + second + 4, []
         for result, nodes, details in rows:
             wrapped = textwrap.wrap(masked(details), max(_MIN_DETAILS_WIDTH, columns - indent),
                                     break_long_words=False, break_on_hyphens=False)
             lines.append((f"{result:<{first}}  {nodes:<{second}}  " + f"\n{' ' * indent}".join(wrapped)).rstrip())
-        counts = Counter(one.result for one, hosts in groups.items() for _host in hosts)
-        total = "1 node" if len(self._outcomes) == 1 else f"{len(self._outcomes)} nodes"
-        return "\n".join([*lines, "", f"{total}: {', '.join(f'{count} {name}' for name, count in counts.items())}", ""])
+        return "\n".join([*lines, "", self.count(), ""])

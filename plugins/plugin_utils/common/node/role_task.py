@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from typing import Any
 
@@ -14,7 +15,11 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
 from ....module_utils.option_table import given_options
+from ..host_notes import HostNotes
+from ..report.host_ranges import compact_hosts
 from ..variables.option_variables import replacing_options
+
+_NOTES = HostNotes("step-notes")
 
 
 def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix: str) -> dict[str, Any]:
@@ -32,8 +37,11 @@ def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix
     return {option: value for option, value in checked.validated_parameters.items() if value is not None}
 
 
-def shown_result(result: Mapping[str, Any], host: str) -> dict[str, Any]:
-    """Return the result of a module so that Ansible shows its notes and warnings, with the name of the host."""
+def shown_result(result: Mapping[str, Any], host: str, collects_notes: bool = False) -> dict[str, Any]:
+    """Return the result of a module so that Ansible shows its notes and warnings, with the name of the host.
+
+    ``collects_notes``: the command ends with :func:`take_notes`, which has each note once for all hosts.
+    """
     shown = dict(result)
     warnings, notes = shown.pop(WARNINGS, None), shown.pop("notes", None)
     if warnings:
@@ -42,6 +50,38 @@ def shown_result(result: Mapping[str, Any], host: str) -> dict[str, Any]:
     if shown.get("failed") and WARNINGS in result:
         shown["msg"] = f"{host}: {shown['msg']}"
     if notes:
-        # As ansible.builtin.debug does.
-        shown.update(msg=f"{host}: {' '.join(notes)}", _ansible_verbose_always=True)
+        shown["msg"] = f"{host}: {' '.join(notes)}"
+        if collects_notes:
+            _NOTES.add(host, json.dumps([*json.loads(_NOTES.get(host) or "[]"), *notes]))
+        else:
+            # As ansible.builtin.debug does.
+            shown["_ansible_verbose_always"] = True
     return shown
+
+
+def take_notes() -> list[str]:
+    """Return one line for each note that has been collected, with its hosts, and forget them."""
+    by_form: dict[str, dict[str, str]] = {}
+    for host, notes in sorted(_NOTES.all().items()):
+        for note in json.loads(notes):
+            by_form.setdefault(note.replace(host, "\0"), {})[host] = note
+    _NOTES.clear()
+    lines = []
+    for form, by_host in by_form.items():
+        text = form.replace("\0", "HOST") if len({*by_host.values()}) > 1 else next(iter(by_host.values()))
+        lines.append(f"{compact_hosts(list(by_host))}: {text}")
+    return lines
+
+
+def with_installation(result: Mapping[str, Any], installed: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a result of ``prepare_node`` with that of the package manager, which has run before it."""
+    joined = dict(result)
+    if installed.get("changed"):
+        joined["changed"] = True
+        if not result.get("failed"):
+            joined["notes"] = [*installed["notes"], *result["notes"]]
+    if installed.get("diff"):
+        joined["diff"] = [installed["diff"], *result.get("diff", ())]
+    if installed.get("warnings"):
+        joined["warnings"] = [*installed["warnings"], *(result.get("warnings") or ())]
+    return joined

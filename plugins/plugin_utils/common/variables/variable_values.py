@@ -40,7 +40,8 @@ _REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
 _OF_GATE = [*_REFUSALS, "nodenet_accept", "node_accept", "nodenet_fail_on", "node_expect", "node_probe_expectations"]
 #: The role ``node`` has these protections only with ``node_probe_expectations``.
 OF_GUARDED_WRITES = ("nodenet_strict", "nodenet_probes", "nodenet_probe_tasks", "nodenet_commit_confirm")
-_ONLY_OF_PLAYBOOKS = ("nodenet_serial", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
+_WITH_GUARD = (*OF_GUARDED_WRITES, "nodenet_serial")
+_ONLY_OF_PLAYBOOKS = ("nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
                       "nodenet_node_networks", "nodenet_planned_input")
 #: They select the steps, and null would count as false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
@@ -92,11 +93,11 @@ def _warn_about_fail_on(variables: Variables) -> None:
 
 def warn_about_window_variables(variables: Variables, has_changes: bool, is_plan_given: bool, is_guarded: bool) -> None:
     """Warn about protections that a role lacks. Those of the inventory are named only if the role changes a node."""
-    lacking = _ONLY_OF_PLAYBOOKS if is_guarded else (*OF_GUARDED_WRITES, *_ONLY_OF_PLAYBOOKS)
+    lacking = _ONLY_OF_PLAYBOOKS if is_guarded else (*_WITH_GUARD, *_ONLY_OF_PLAYBOOKS)
     names = [name for name in lacking if variables.raw.get(name) not in (None, False, "", [])
              and (has_changes or name in variables.extra)]
     if names:
-        in_role = ". Or set node_probe_expectations: true" if {*names} <= {*OF_GUARDED_WRITES} else ""
+        in_role = ". Or set node_probe_expectations: true" if {*names} <= {*_WITH_GUARD} else ""
         Display().warning(f"{', '.join(names)}: the role does not have this protection. To get it, write with "
                           f"metal.nodenet.apply, which reads the inventory, but no variables of your play{in_role}")
     if has_changes and variables.raw.get("nodenet_plan") and not is_plan_given:

@@ -11,5 +11,4 @@
     file: "{{ fleet_decision.probe_tasks | default('') }}"
     apply:
       tags: [always]
-  when: not ansible_check_mode
   tags: [always]

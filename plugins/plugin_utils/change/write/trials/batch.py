@@ -78,8 +78,8 @@ def senders_of_batch() -> list[SenderTrials]:
     return list(map(_read, sorted(_folder().glob(f"{_OPEN}/*.trials"))))
 
 
-def begin_batch() -> None:
-    """Put the senders of the last batch aside."""
+def put_senders_aside() -> None:
+    """Keep the senders of the last batch only for the summary."""
     with suppress(FileNotFoundError):
         (_folder() / _OPEN).rename(_folder() / str(len(os.listdir(_folder()))))
 

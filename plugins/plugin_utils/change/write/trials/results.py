@@ -12,6 +12,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from .....module_utils.expectations.expectation import Expectation
 from .....module_utils.expectations.trials.records import (
@@ -169,6 +170,20 @@ def summarise_trials(senders: Sequence[SenderTrials]) -> list[str]:
         return ["No connection was tried, because node_expect has no entries"] if senders else []
     return [f"{counted_as(len(expectations), 'expectation', 'expectations')}: {re.sub('^1 work', '1 works', states)}",
             *(f"  {line}" for line in notes)]
+
+
+def trial_data(senders: Sequence[SenderTrials]) -> list[dict[str, Any]]:
+    """Return each trial for the saved result. A phase that has not run is None."""
+    return [{"expectation": trial.entry, "sender": sender.name, "role": sender.kind.value,
+             "connection": _title(sender, trial), "broken": trial.is_broken,
+             **{phase.value: _tally_data(getattr(trial, phase.value)) for phase in TrialPhase}}
+            for sender, trial in _trials(senders)]
+
+
+def _tally_data(tally: Tally | None) -> dict[str, Any] | None:
+    if tally is None:
+        return None
+    return {"worked": tally.worked, "failed": tally.failed, "error": tally.error, "not_tried": tally.gap}
 
 
 def _by_entry(senders: Sequence[SenderTrials]) -> dict[str, _EntrySummary]:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+import ansible.constants as C
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
 from .....module_utils.cluster.file import ClusterFileError
@@ -25,10 +26,10 @@ from .....module_utils.felix.address_names import POOLS
 from .....module_utils.sender.pods import Source
 from ....common.cluster.host_nodes import node_candidates
 from ....common.cluster.known_pods import noted_client_names
-from ....common.files import write_private
+from ....common.files import once_per_run, write_private
 from ....common.node.rule_request import reduced_cluster
 from ....common.report.results import UNREACHABLE, error_of
-from ....common.runtime.private_names import remove_sent_files
+from ....common.runtime.private_names import play_id, remove_sent_files, task_of
 from ....common.runtime.python import run_on_node
 from ....common.runtime.templating import evaluate
 from ....common.variables.expect_variables import requested_entry
@@ -47,17 +48,16 @@ from .batch import SenderKind, SenderTrials, path_of, read_sender, senders_of_ba
 from .results import failed_writers, why_not_confirmed, why_not_writable, without_ended_pods
 from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
 
-#: The part of the guard's time that each sender gets. Writers send at the same time, and the others one by one.
-_SHARE_OF_GUARD, _LEAST_SECONDS = 1 / 4, 16
 
+def try_before(modules: NodeModules, window: Window, record: HostChanges, seconds: float) -> str:
+    """Find and run the trials of a host whose rules will change. Return the error of its node, if there is one.
 
-def try_before(modules: NodeModules, window: Window, record: HostChanges) -> str:
-    """Find and run the trials of a host whose rules will change. Return the error of its node, if there is one."""
+    ``seconds``: the time limit of each phase.
+    """
     sent, store = {name: with_cached_cluster(options) for name, options in record.sent.items()}, ReviewStore.read()
     detect_local = sent.get(KUBE_PROXY, {}).get("detect_local")
-    order = TrialSet(max(_LEAST_SECONDS, window.guard_timeout * _SHARE_OF_GUARD), pools=_pools(record),
-                     pod_networks=valid_networks(value_at(detect_local, "cidrs")), accepted=store.accepted_breaks,
-                     moving=store.moving)
+    order = TrialSet(seconds, pools=_pools(record), pod_networks=valid_networks(value_at(detect_local, "cidrs")),
+                     accepted=store.accepted_breaks, moving=store.moving)
     sender = SenderTrials(SenderKind.WRITER, str(modules.host), order,
                           request=plain(modules.expectation_request(sent) or {}),
                           is_only_probe=window.is_strict and not (window.probes or window.probe_tasks))
@@ -76,9 +76,11 @@ def _pools(record: HostChanges) -> list[str]:
 def choose_senders(action: Any, variables: Variables) -> list[str]:
     """Give the controller and a few other hosts their orders. Return the hosts, with "" for the controller."""
     writers = senders_of_batch()
+    if not writers:
+        return []
     orders, request = [writer.order for writer in writers], writers[0].request
     hosts = {writer.host for writer in writers}
-    others = list(_other_hosts(action, variables, hosts)) if arriving_entries(orders) else []
+    others = _other_hosts(action, variables, hosts) if arriving_entries(orders) else []
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
                for host, order in orders_of_witnesses(orders, others).items()]
     controller = SenderTrials(SenderKind.CONTROLLER, "", order_of_controller(orders))
@@ -89,17 +91,24 @@ def choose_senders(action: Any, variables: Variables) -> list[str]:
     return [sender.host for sender in (controller, *senders) if sender.order.entries and not sender.error]
 
 
-def _other_hosts(action: Any, variables: Variables, writers: Collection[str]) -> Iterator[OtherHost]:
-    remaining, groups = {*variables.get("ansible_play_hosts")} - {*writers}, variables.raw.get("groups", {})
+def _other_hosts(action: Any, variables: Variables, writers: Collection[str]) -> list[OtherHost]:
+    remaining = {*variables.get("ansible_play_hosts")} - {*writers}
     if not remaining:
-        return
+        return []
+    # To evaluate the variables of all hosts is slow, so only the first batch of a play does it.
+    hosts = once_per_run(C.DEFAULT_LOCAL_TMP, f"witnesses {play_id(task_of(action).get_play())}", (),
+                         lambda _path: [OtherHost(*plain(host)) for host in _hosts_of_play(action, variables)])
+    return [other for other in hosts if other.host in remaining]
+
+
+def _hosts_of_play(action: Any, variables: Variables) -> Iterator[OtherHost]:
+    groups = variables.raw.get("groups", {})
     for host, of_host in variables_by_host(variables):
-        if host in remaining:
-            # The tasks of that host report its invalid variables.
-            with suppress(AnsibleError, ValueError, ClusterFileError):
-                names = _node_names(action, of_host)
-                yield OtherHost(plain(host), names, [entry for entry in entries_of_host(of_host)
-                                                     if requested_entry(entry, names, groups).is_selected])
+        # The tasks of that host report its invalid variables.
+        with suppress(AnsibleError, ValueError, ClusterFileError):
+            names = _node_names(action, of_host)
+            yield OtherHost(host, names, [entry.text for entry in entries_of_host(of_host)
+                                          if requested_entry(entry, names, groups).is_selected])
 
 
 def _node_names(action: Any, of_host: Variables) -> list[str]:
@@ -140,6 +149,9 @@ def _run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: s
     is_first = phase == TrialPhase.BEFORE
     if sender.kind == SenderKind.CONTROLLER:
         order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase)
+    elif not (sender.request if is_first else any(trial.has_client for trial in sender.order.trials)):
+        # The node has nothing to send.
+        order = sender.order
     else:
         request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
         try:

@@ -26,8 +26,8 @@ class OtherHost(NamedTuple):
     host: str
     #: What it may be called in the cluster.
     names: Collection[str]
-    #: Its entries, without those whose key ``via`` leaves it out.
-    entries: Collection[Expectation]
+    #: The texts of its entries, without those whose key ``via`` leaves it out.
+    entries: Collection[str]
 
 
 def order_of_controller(writers: Sequence[TrialSet]) -> TrialSet:
@@ -44,7 +44,7 @@ def orders_of_witnesses(writers: Sequence[TrialSet], others: Sequence[OtherHost]
     per_entry = 2 if len(writers) == 1 else 1
     chosen: dict[str, list[EntryTargets]] = {}
     for entry in arriving_entries(writers):
-        able = [other.host for other in others if entry.expectation in other.entries
+        able = [other.host for other in others if entry.expectation.text in other.entries
                 and (not entry.source_node or entry.source_node in other.names)]
         for host in sorted(able, key=lambda host: host not in chosen)[:per_entry]:
             if host in chosen or len(chosen) < _MOST_WITNESSES:

@@ -1,0 +1,24 @@
+---
+# nodenet_probe is the entry of nodenet_probes that is running.
+- name: Run the probes
+  metal.nodenet.change_step:
+    step: probe
+    arguments:
+      probe: "{{ nodenet_probe }}"
+      kind: "{{ fleet_probe.kind }}"
+  delegate_to: "{{ 'localhost' if nodenet_probe.from | default('node') == 'controller' else omit }}"
+  become: "{{ fleet_probe.kind == 'command' and nodenet_probe.from | default('node') == 'node' }}"
+  loop: "{{ fleet_decision.probes }}"
+  loop_control:
+    loop_var: fleet_probe
+    label: "{{ nodenet_probe.name }}"
+    break_when: fleet_probed is failed
+  vars:
+    nodenet_probe: "{{ nodenet_probes[fleet_probe.position] }}"
+  register: fleet_probed
+  tags: [always]
+
+- name: Run the probe tasks
+  ansible.builtin.include_tasks: probe_tasks.yml
+  when: fleet_decision.probe_tasks | length > 0
+  tags: [always]

@@ -1,0 +1,6 @@
+---
+- name: Judge the changes
+  ansible.builtin.import_tasks: judge.yml
+
+- name: Refuse losses
+  ansible.builtin.import_tasks: refuse.yml
