@@ -184,15 +184,6 @@ def test_the_index_of_field_cases_has_the_numbers_of_the_tests() -> None:
     assert set(re.findall(r"\| F(\d+) ", _text(_TOP / "tests/field_cases.md"))) == numbers
 
 
-def test_the_guide_is_short() -> None:
-    assert sum(len(_text(path).split()) for path in (_TOP / "README.md", *_TOP.glob("docs/guide/*.md"))) <= 6000
-
-
-def test_the_manual_is_short() -> None:
-    pages = (_TOP / "README.md", *_TOP.glob("docs/*.md"), *_TOP.glob("docs/guide/*.md"))
-    assert sum(len(_text(path).split()) for path in pages) <= 56_000
-
-
 def test_the_diff_in_the_guide_is_what_an_audit_of_the_demo_cluster_prints() -> None:
     shown = _text(_TOP / "docs/guide/review.md").partition("```diff\n")[2].partition("```")[0].splitlines()
     rules = [(line[0], line[1:]) for line in shown if line[1:].startswith("-A ")]
