@@ -34,7 +34,7 @@ MOVED = {
     "diagnosis.md": "checks.md#what-else-an-audit-checks",
     "failures.md": "runbook.md#when-a-change-fails",
     "fleets.md": "audit.md#large-fleets",
-    "fleets.md#the-time-of-an-apply": "runbook.md#the-time-of-an-apply",
+    "fleets.md#the-time-of-an-apply": "runbook.md#batches",
     "fleets.md#an-apply-in-slices": "runbook.md#an-apply-in-slices",
     "follow-service.md": "follow.md#the-service-nodenet-follow",
     "follow-service.md#health-and-metrics": "roles/follow/README.md#health-and-metrics",

@@ -136,7 +136,7 @@ argument_specs:
         elements: dict
       node_probe_expectations: &node_probe_expectations
         description:
-          - Write under a guard, open the connections of O(node_expect) before and after the write, and roll back if one
+          - Write a canary and then batches under a guard, open the connections of O(node_expect) before and after the write, and roll back if one
             stops working. It is off unless you set it. See docs/real-connections.md.
         type: bool
       node_guard: &node_guard

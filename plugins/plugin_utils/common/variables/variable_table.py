@@ -189,13 +189,15 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
         protects=False, harmless=_ACCEPTS_SHOWN),
     "nodenet_serial": _setting("list", "apply remove ipvs_cleanup", {
-        "apply": "sizes of the batches. In the inventory, the value of the first host counts"},
+        "apply": "sizes of the batches. Unless you set it, no batch has more nodes than Ansible has forks. In the "
+                 "inventory, the value of the first host counts"},
         default=[1, "20%", "100%"], per_host=False, pin=Pin.SMALLER_BATCHES, form=_BATCH_SIZE),
     "nodenet_commit_confirm": _setting("bool", "apply", {
         "apply": "use a guard. Without it, a node keeps its new rules even if a probe fails, and rollback.yml cannot "
                  "undo the run"}, default=True, pin=Pin.ON),
     "nodenet_commit_confirm_timeout": _setting("int", "apply", {
-        "apply": "seconds until an unconfirmed node rolls back"}, default=120, pin=Pin.LOWER, limits=(5, _DAY)),
+        "apply": "seconds until an unconfirmed node rolls back. The default is multiplied if a batch has more nodes "
+                 "than Ansible has forks"}, default=120, pin=Pin.LOWER, limits=(5, _DAY)),
     "nodenet_node_timeout": PlaybookVariable("int", _ON_NODES, {
         "plan": "in every playbook, the seconds after which a node that has not finished one command or file transfer "
                 "has failed. See docs/limits.md",
