@@ -55,7 +55,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _plan(folder: Path, _cleanup: ExitStack) -> None:
-    """The refused plan of ``make demo``, whose last line is the path of the page."""
+    """The refused review of ``make demo``, whose last line is the path of the page."""
     output = subprocess.check_output(["make", "--no-print-directory", "demo", f"TMPDIR={folder}"], cwd=TOP, text=True)
     _screenshot(Path(output.splitlines()[-1]), "plan", "h1", "nav")
 

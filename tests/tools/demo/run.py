@@ -1,10 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""``make demo``: reviews a change of two simulated nodes, refuses its loss, applies the rest, and rolls it back.
+"""``make demo``: reviews a change of two simulated nodes, refuses its loss, writes the rest, and rolls it back.
 Then a write breaks a real connection, and undoes itself.
 
-It runs the real playbooks, and stops if one of them or a connection has another result than the demo describes.
+It runs the README's play, and stops if that or a connection has another result than the demo describes.
 check.sh starts it in new mount, network and PID namespaces, so only its files in a temporary directory remain.
 """
 
@@ -56,34 +56,34 @@ CONNECTIONS = [Connection("the Service shop/web", "outside", "10.96.0.80:80", "w
 
 def main() -> None:
     os.chdir(tempfile.mkdtemp(prefix="nodenet-demo-"))
-    for name in ("inventory.yml", "cluster.yml"):
+    for name in ("inventory.yml", "cluster.yml", "site.yml"):
         shutil.copy(HERE / name, name)
     step("1. Create two nodes with pods, a router and a host outside, and write the first rules")
     create_network()
-    playbook("apply", is_quiet=True)
+    playbook("site.yml", is_quiet=True)
     connect(is_changed=False)
-    step("2. Make an edit for each of the four modules. One breaks an expectation, so the plan fails")
+    step("2. Make an edit for each of the four modules. One breaks an expectation, so the review fails")
     edit(WINDOW)
-    output = playbook("plan", "-e", "nodenet_dir=refused", fails=True)
+    output = playbook("site.yml", "--check", "-e", "nodenet_dir=refused", fails=True)
     if not all(text in output for text in ("LOSS", "in use: ", "BREAK")):
-        sys.exit("The plan has failed, but not for a loss in use and the expectation.")
-    step("3. Take that range out, and apply the new plan")
+        sys.exit("The review has failed, but not for a loss in use and the expectation.")
+    step("3. Take that range out, review again, and write what the review has shown")
     edit(CORRECTION)
-    playbook("plan", is_quiet=True)
-    playbook("apply", "-e", "nodenet_plan=.nodenet/plan.json")
+    playbook("site.yml", "--check", is_quiet=True)
+    playbook("site.yml", "-e", "nodenet_plan=reports/review.json", only_result=True)
     connect(is_changed=True)
     step("4. Roll back")
-    playbook("rollback", only_result=True)
+    playbook("metal.nodenet.rollback", only_result=True)
     connect(is_changed=False)
     step("5. Give shop/web a pod that does not listen. The review passes, but the write tries the connections")
     edit(DEAD_ENDPOINT)
-    output = playbook("apply", "-e", "node_probe_expectations=true", fails=True, only_result=True)
+    output = playbook("site.yml", fails=True, only_result=True)
     if "1 broken by this run" not in output:
-        sys.exit("Apply has failed, but not for a broken connection.")
+        sys.exit("The write has failed, but not for a broken connection.")
     connect(is_changed=False)
 
-    step("The demo has succeeded. Its nodes are removed. Open the page of the refused plan in a browser:")
-    print(Path("refused/plan.html").resolve(strict=True))
+    step("The demo has succeeded. Its nodes are removed. Open the page of the refused review in a browser:")
+    print(Path("refused/review.html").resolve(strict=True))
 
 
 def step(title: str) -> None:
@@ -113,7 +113,7 @@ def edit(edits: list[tuple[str, str, str]]) -> None:
 
 def playbook(name: str, *options: str, is_quiet: bool = False, fails: bool = False, only_result: bool = False) -> str:
     """Run a playbook, and return its output. Exit if its result is not the expected one."""
-    command = ["ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{name}", *options]
+    command = ["ansible-playbook", "-i", "inventory.yml", name, *options]
     print("$", *command, *([">/dev/null"] if is_quiet else []),
           *(["| sed -n '/^result /,$p'"] if only_result else []), flush=True)
     done = subprocess.run(command, env={**os.environ, **ANSIBLE}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
