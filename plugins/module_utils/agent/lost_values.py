@@ -5,7 +5,8 @@
 
 The desired state is computed twice: as the task says, and with the values that the last run had in place of the blanks.
 So only the effect of the blanks is judged, whatever else changes in the inventory or in the cluster. A limit
-is judged by its value, because it also applies to the objects of later runs.
+is judged by its value, because it also applies to the objects of later runs. It is lost even if the same value is
+detected in its place, because the source of that value can change.
 
 Each run that may write records its options in ``/run``. Without that record, as after a reboot or an upgrade, the
 last-applied configuration and the other records tell the values.
@@ -121,12 +122,23 @@ class BlankJudge:
         if removed:
             return f"would remove or change rules of this node, such as: {_example(removed)}"
         for name in sorted({blank.option for blank in blanks}.intersection(options.LIMITS)):
-            limit = getattr(earlier.params, name)
-            if dict(leaves(limit)) != dict(leaves(getattr(self._detection.params, name))):
-                return f"would lift a restriction of this node, which was {short_repr(limit)}"
+            if effect := self._effect_on_limit(name, getattr(earlier.params, name)):
+                return effect
         if any(_SOURCE_RANGES in blank.path for blank in blanks) and (
                 ranges := _source_ranges(options, objects) - _source_ranges(self._task, self._followed)):
             return f"would lift a restriction of a Service, which had {_example(ranges)}"
+        return ""
+
+    def _effect_on_limit(self, name: str, limit: Any) -> str:
+        """Return what a blank does to one of the ``LIMITS``; empty if nothing. ``limit``: its earlier value."""
+        values = dict(leaves(limit))
+        if values != dict(leaves(getattr(self._detection.params, name))):
+            return f"would lift a restriction of this node, which was {short_repr(limit)}"
+        was_set = name in self._task.unset and name in self._earlier.explicit
+        # Before the detection, the task has the default. An empty limit restricts no more than that.
+        if was_set and values and limit != getattr(self._task, name):
+            return ("would leave a restriction of this node to the detection, which can lift it later. It was set to "
+                    f"{short_repr(limit)}")
         return ""
 
     def _lines(self, detection: Detection[ModuleOptions]) -> Counter[str]:

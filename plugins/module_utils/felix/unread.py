@@ -112,6 +112,9 @@ def _lost_option(options: CalicoOptions, name: str, earlier: EarlierRuns) -> Mis
 
 
 def options_set_by_task(options: CalicoOptions) -> list[str]:
-    """Return the options that a later task resets by leaving them out, although the node's rules show them."""
+    """Return the options of which a later run must know that a task has set them.
+
+    It resets those that the node's rules show by leaving them out, and refuses a null for one of the ``LIMITS``.
+    """
     return [name for name, entry in options.felix_table().items()
-            if entry.sign and name != "enabled" and name not in options.unset]
+            if (entry.sign or name in options.LIMITS) and name not in options.unset]

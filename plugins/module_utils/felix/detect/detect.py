@@ -94,7 +94,7 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
 
     detection = Detection(options.with_detected({"node_name": node_name, **_values(settings)}),
                           {name: setting._asdict() for name, setting in settings.items()}, warnings, objects=objects,
-                          table=_table(options), explicit=[*adjustment.explicit, *options_set_by_task(options)],
+                          table=_table(options), explicit={*adjustment.explicit, *options_set_by_task(options)},
                           is_node=is_node)
     return with_newer_version(detection, configuration.read("calicoversion").value, has_felix, bool(earlier.params))
 

@@ -12,6 +12,7 @@ import importlib
 import ipaddress
 import json
 from pathlib import Path
+from typing import Any
 
 import pytest
 from ansible.errors import AnsibleActionFail
@@ -33,6 +34,7 @@ from support.harness.ansible_versions import trust_as_template
 from support.harness.fleet import Fleet
 from support.harness.node import node as new_node
 from support.samples.builders import endpoint_slice, service
+from support.samples.gates import proxy_config
 
 KUBE, OBJECTS = "kube_nat_chains", "nodenet_cluster_objects"
 CONFORMANCE = Path(__file__).parents[3] / "conformance"
@@ -266,6 +268,76 @@ def test_a_null_for_a_limit_that_never_had_a_value_passes_after_a_reboot(role):
     role.apply(inventory)
     role.forget_runs("input", "explicit", "origins")
     role.apply({**inventory, **dict.fromkeys((*LIMITS, "kube_nat_feature_gates", "kube_nat_localhost_nodeports"))})
+
+
+#: The module and the value of each limit that can be detected. ``detectable`` gives the cluster the same values.
+DETECTED_LIMITS = {"kube_nat_nodeport_addresses": (KUBE, ["192.0.2.0/28"]),
+                   "kube_nat_localhost_nodeports": (KUBE, False),
+                   "kube_nat_feature_gates": (KUBE, {"AllowServiceExternalIPs": False}),
+                   "calico_nat_floating_ip_enabled": ("floating_ip", False),
+                   "calico_nat_host_ips_workload_prefixes": ("calico_host_ips", ["cali", "tap"]),
+                   "calico_nat_host_ips_exclude_interfaces": ("calico_host_ips", ["vip0"])}
+
+
+def detectable(role: Role, floating_ips: str = "Disabled") -> dict[str, Any]:
+    """Return an inventory whose cluster file has the values of ``DETECTED_LIMITS``."""
+    items = [DB, DB_SLICE, CLUSTER[-1], pod("web", "node1", *FIRST.values()),
+             proxy_config(nodePortAddresses=["192.0.2.0/28"], iptables={"localhostNodePorts": False},
+                          featureGates={"AllowServiceExternalIPs": False}),
+             calico("FelixConfiguration", "default", floatingIPs=floating_ips, interfacePrefix="cali,tap",
+                    interfaceExclude="vip0")]
+    (role.folder / "cluster.json").write_text(json.dumps({"kind": "List", "items": items}))
+    return {"node_cluster": "cluster.json", "node_families": ["ipv4"], "calico_nat_masq": False,
+            "calico_nat_service_loop_block": False}
+
+
+@pytest.mark.parametrize("is_rebooted", [False, True])
+@pytest.mark.sampled(every=2)
+def test_a_null_for_a_limit_fails_although_the_same_value_is_detected(role: Role, is_rebooted: bool) -> None:
+    unset = detectable(role)
+    inventory = {**unset, **{variable: value for variable, (_module, value) in DETECTED_LIMITS.items()}}
+    role.apply(inventory)
+    before = role.node.saves()
+    if is_rebooted:
+        role.forget_runs("input", "entries", "explicit", "origins")
+    messages = {variable: role.run(module, role.options({**inventory, variable: None})[module])["msg"]
+                for variable, (module, _value) in DETECTED_LIMITS.items()}
+    assert [variable for variable, message in messages.items()
+            if not message.startswith(f"{variable} is null. That would leave a restriction")] == []
+    role.apply(unset)
+    assert role.node.saves() == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("module", "variable", "value"), [
+    ("floating_ip", "calico_nat_floating_ip_enabled", False),
+    ("calico_host_ips", "calico_nat_host_ips_workload_prefixes", ["cali", "tap", "vip"]),
+    ("calico_host_ips", "calico_nat_host_ips_exclude_interfaces", ["vip0", "vip1"])])
+def test_a_null_for_a_limit_does_not_yield_to_felix_after_a_reboot(role: Role, module: str, variable: str,
+                                                                   value: object) -> None:
+    inventory = {**detectable(role, floating_ips="Enabled"), variable: value}
+    role.apply(inventory)
+    role.forget_runs("input", "entries", "explicit", "origins")
+    result = role.run(module, role.options({**inventory, variable: None})[module])
+    assert result["msg"].startswith(f"{variable} is null. That would lift a restriction")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_rebooted", [False, True])
+def test_a_null_for_a_limit_that_was_only_detected_passes(role: Role, is_rebooted: bool) -> None:
+    inventory = detectable(role)
+    role.apply(inventory)
+    if is_rebooted:
+        role.forget_runs("input", "entries", "explicit", "origins")
+    role.apply({**inventory, **dict.fromkeys(DETECTED_LIMITS)})
+
+
+@pytest.mark.slow
+def test_a_null_for_a_limit_that_had_its_default_passes(role: Role) -> None:
+    inventory = {"node_calico_nat": False, "kube_nat_services": [DB], "kube_nat_endpoint_slices": [DB_SLICE]}
+    defaults = {"kube_nat_nodeport_addresses": [], "kube_nat_localhost_nodeports": True, "kube_nat_feature_gates": {}}
+    role.apply({**inventory, **defaults})
+    role.apply({**inventory, **dict.fromkeys(defaults)})
 
 
 def with_moved_pods(item):
