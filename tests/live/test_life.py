@@ -12,7 +12,7 @@ from live.life.life import Life, shortened
 from live.life.steps import parse
 
 STEPS = """
-begin way=role 'followed=["node2"]'
+begin way=guarded 'followed=["node2"]'
 edit 'node_ports=["192.0.2.0/24","2001:db8:1::/64"]'
 review way=role two_plays=true
 other_controller

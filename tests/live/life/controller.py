@@ -32,7 +32,11 @@ _FIRST_PLAY = {"hosts": "nodes", "gather_facts": False,
 #: The host of the first of two plays, and the copy of the last review.
 FIRST_HOST, PLAN = "node1", "reports/reviewed.json"
 _PLAYBOOKS = {"site": [_ROLE], "serial": [_FIRST_PLAY, {**_ROLE, "serial": 1}],
-              "two": [{**_ROLE, "hosts": FIRST_HOST}, {**_ROLE, "hosts": f"nodes:!{FIRST_HOST}"}]}
+              "two": [{**_ROLE, "hosts": FIRST_HOST}, {**_ROLE, "hosts": f"nodes:!{FIRST_HOST}"}],
+              "guarded": [{"hosts": "nodes", "become": True, "roles": ["metal.nodenet.node"]}]}
+#: What the inventory adds for the guarded play. No edit of a life breaks these connections.
+_GUARDED = {"node_probe_expectations": True,
+            "node_expect": [{"from": "nodes", "to": "default/rolling"}, {"from": "pods", "to": "nodes:80"}]}
 
 
 class LifeController:
@@ -80,11 +84,16 @@ class LifeController:
     def _collections(self):
         return self._release or (cached_collections(self.commit) if self.commit else "")
 
-    def write_inventory(self, model, machines, **by_host):
+    def write_inventory(self, model, machines, playbook, **by_host):
         null = {NULLABLE[model.null]: None} if model.null else {}
         hosts = {host: {**machines[host].variables, **model.settings.variables(host), **null, **by_host.get(host, {})}
                  for host in model.members}
-        (self.folder / "inventory.yml").write_text(json.dumps({"nodes": {"hosts": hosts, "vars": self.variables}}))
+        variables = self.variables
+        if playbook.endswith("guarded.yml"):
+            variables = {**variables, **_GUARDED}
+            # The role chooses its own batches.
+            del variables["nodenet_serial"]
+        (self.folder / "inventory.yml").write_text(json.dumps({"nodes": {"hosts": hosts, "vars": variables}}))
 
     def report(self, name):
         """Return the content of a JSON file in ``nodenet_dir``; None if it does not exist."""

@@ -10,6 +10,7 @@ import re
 import shutil
 from contextlib import ExitStack
 from http.client import HTTPException
+from typing import Any
 
 from live.binaries import binary
 from live.life.traffic_model import NUMBERED_PODS
@@ -29,6 +30,7 @@ _TABLE = "table inet firewall { chain input { type filter hook input priority 5;
 class LifeMachine:
     def __init__(self, stack, name, network, cluster, folder):
         self.name, self.network, self._folder = name, network.hosts[name], folder
+        self._guard_folder = folder / f"{name}.disk/var/lib/nodenet/guard"
         self._power = stack.enter_context(ExitStack())
         #: As with kubespray, the node reaches the API server through a balancer on its own loopback address.
         self.balancer = stack.enter_context(balancer(self.network.listen(HOST, PORT),
@@ -81,10 +83,18 @@ class LifeMachine:
         return json.loads(self.system.exec("env", f"PYTHONPATH={SITE}", "python3",
                                            "/var/lib/nodenet/agent/nodenet.pyz", "status"))
 
+    def has_armed_guard(self) -> bool:
+        """Return whether a guard is armed. Unlike ``status``, it needs no node agent."""
+        return (self._guard_folder / "armed.json").exists()
+
+    def last_guard(self) -> dict[str, Any]:
+        """Return ``run_id``, ``outcome`` and ``reason`` of the last guard that has ended; empty if none has."""
+        path = self._guard_folder / "last.json"
+        return json.loads(path.read_text()) if path.exists() else {}
+
     def expired_run(self):
         """Return the id of the last run with a guard, if that has expired."""
-        path = self._folder / f"{self.name}.disk/var/lib/nodenet/guard/last.json"
-        last = json.loads(path.read_text()) if path.exists() else {}
+        last = self.last_guard()
         return last["run_id"] if last.get("reason", "").startswith("not confirmed until") else None
 
     def start_kube_proxy(self, mode, node_ports):

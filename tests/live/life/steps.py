@@ -55,7 +55,7 @@ def first_step(chance):
         "mode": chance.choice(["iptables", "nftables"]), "dataplane": chance.choice(["iptables", "nftables"]),
         "current_endpoints": chance.random() < 0.4, "upgrade": chance.random() < 0.25, "absent": absent,
         "followed": [host for host in ALL_NODES if host not in absent and chance.random() < 0.4],
-        "proxied": proxied, "way": chance.choice(["role", "apply"])})
+        "proxied": proxied, "way": chance.choice(["role", "apply", "guarded"])})
 
 
 def next_step(chance, model, windows, last):
@@ -94,7 +94,7 @@ def _weights(model, windows, last):
     elif last.name == "review":
         weights.update(write=70, edit=24, review=0, other_controller=14)
     elif last.name == "write":
-        weights.update(rollback=30 if last.arguments["way"] == "apply" or windows.outcome != "written" else 6)
+        weights.update(rollback=30 if last.arguments["way"] != "role" or windows.outcome != "written" else 6)
     return weights
 
 
@@ -110,7 +110,10 @@ def _edit(chance, model, windows):
 
 def _run(chance, model, windows, name):
     is_reviewed = name == "write" and windows.last_review
-    arguments = {"way": chance.choice(["role", "plan"] if name == "review" else ["role", "role", *["apply"] * 3]),
+    ways = {"role": 1, "plan": 1, "guarded": 1} if name == "review" else {"role": 2, "apply": 3, "guarded": 2}
+    if is_reviewed and windows.last_review.way == "guarded":
+        ways["guarded"] = 12
+    arguments = {"way": chance.choices(list(ways), list(ways.values()))[0],
                  "export": chance.choices(["new", "old", "incomplete"], [12, 10 if is_reviewed else 2, 1])[0]}
     usable = [host for host in model.rules() if not model.nodes[host].has_kube_proxy]
     if usable and usable != model.members and chance.random() < 0.5:
@@ -128,6 +131,8 @@ def _run(chance, model, windows, name):
     if is_reviewed:
         arguments.update(pin=chance.choice([False, True, "play"]),
                          accept=chance.choice(["", "names", "all", *["printed"] * 4]))
-    if arguments["way"] == "apply" and chance.random() < 0.4:
-        arguments.update(fault=chance.choice(FAULTS), victim=chance.choice(arguments.get("limit", model.members)))
+    if arguments["way"] != "role" and chance.random() < 0.4:
+        # The other faults need a victim that is alone in its batch.
+        faults = FAULTS if arguments["way"] == "apply" else FAULTS[:1]
+        arguments.update(fault=chance.choice(faults), victim=chance.choice(arguments.get("limit", model.members)))
     return {key: value for key, value in arguments.items() if value}

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 import shutil
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
@@ -33,7 +33,7 @@ class Change(NamedTuple):
     #: The hosts that get their objects from the follower, and the export for the others.
     followed: set
     export: str
-    #: ``FleetModel.pinned_state`` of each host.
+    #: ``FleetModel.pinned_state`` of each host, and whether the run is the guarded play.
     states: dict
     two_plays: bool
 
@@ -54,6 +54,10 @@ class Change(NamedTuple):
         """docs/plans.md, "The summary": to block a range without Services is a loss, even if no test connects to it."""
         return bool(self.losses) or any(is_in(address, self.new[host].ranges - self.old[host].ranges)
                                         for host in self.new for address in FAR.values())
+
+    def alters_connections(self, host: str) -> bool:
+        """Return whether a host gets other connections, apart from the rolling update."""
+        return predict({host: _without_pod(self.old[host])}) != predict({host: _without_pod(self.new[host])})
 
     def is_part_of(self, other):
         """Return whether its hosts get the same change in both, apart from the rolling update."""
@@ -83,6 +87,7 @@ class Review(NamedTuple):
     exact: str
     #: Whether it has no gate, and leaves refusals to ``nodenet_strict``.
     is_strict: bool
+    way: str
 
     def shows(self, attempts):
         """Return those connections of which it has said that they will fail."""
@@ -102,7 +107,7 @@ class Windows:
         #: ``written``, ``refused`` or ``failed``, for the last write.
         self.outcome = ""
 
-    def _change(self, limit, export, two_plays):
+    def _change(self, way, limit, export, two_plays):
         """Return the hosts of a run, its options, and what it is asked to do."""
         model = self._model
         hosts = [host for host in model.members if host in limit] or model.members
@@ -113,7 +118,8 @@ class Windows:
         change = Change(old, new, _losses(old, new),
                         {host for host in old if model.nodes[host].shares_objects or model.nodes[host].keeps_objects},
                         (self._controller.folder / "cluster.json").read_text(),
-                        {host: model.pinned_state(host, may_move) for host in old}, two_plays)
+                        # docs/real-connections.md: a plan pins node_probe_expectations.
+                        {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays)
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 
     def _may_fail(self, change):
@@ -129,9 +135,9 @@ class Windows:
         return any(not self._model.nodes[host].is_up or self._model.lacks_input(host) for host in hosts)
 
     def review(self, way, limit=(), export="new", two_plays=False, strict=False):
-        hosts, options, change = self._change(limit, export, two_plays)
+        hosts, options, change = self._change(way, limit, export, two_plays)
         playbook, name = ["metal.nodenet.plan"], "plan.json"
-        if way == "role":
+        if way != "plan":
             playbook, name = [*_playbook(way, two_plays=two_plays), "--check", "--diff"], "review.json"
         older, self.last_review = self._controller.report(name), None
         run = self._world.run(*playbook, *options, *(_STRICT if strict else ()))
@@ -147,7 +153,7 @@ class Windows:
         subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
         printed = re.findall(r"accept it with: -e nodenet_accept=([\w./:@+,-]+)", run.flat)
         exact = ",".join(report["verdict"].get("accept", ()))
-        review = Review(change, subjects, printed[0] if printed else "", exact, strict)
+        review = Review(change, subjects, printed[0] if printed else "", exact, strict, way)
         # docs/follow.md, "Upgrade the collection": an older follower shares no objects with a plan.
         if any(self._model.nodes[host].is_old for host in change.followed):
             return
@@ -162,12 +168,13 @@ class Windows:
 
     def write(self, way, limit=(), export="new", pin=False, accept="", serial=False, fault="", victim="", again=True,
               two_plays=False, pod_goes=False):
-        """``accept``: ``printed`` or ``names`` for what the last review has shown, ``all``, or ``no_gate``.
+        """``way``: ``apply``, ``role``, or ``guarded`` for one play of the role with ``node_probe_expectations``.
 
+        ``accept``: ``printed`` or ``names`` for what the last review has shown, ``all``, or ``no_gate``.
         ``pin``: true, or ``play``. ``pod_goes``: the new pods of floating IPs that move are gone during the run.
         """
         world, model, review = self._world, self._model, self.last_review
-        hosts, options, change = self._change(limit, export, two_plays)
+        hosts, options, change = self._change(way, limit, export, two_plays)
         pin = bool(review and accept != "no_gate") and pin
         if review and review.is_strict and (pin or accept == "printed"):
             accept = "names"
@@ -182,14 +189,23 @@ class Windows:
             model.nodes[host].has_kube_proxy for host in hosts)
         may_be_refused = gone or self._may_be_refused(change, pin, accept)
         before, old_fleet = world.check_connections(), model.rules()
+        earlier_guards = {host: world.machines[host].last_guard() for host in change.old}
 
         with world.without_pods({pod for _old, _new, pod in gone.values()}):
             run, guarded = self._run(command, change, fault, victim, by_host)
         has_fault = bool(fault) and victim in guarded
         self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
-        written = self._note_write(way, run, hosts, guarded, victim if has_fault else "")
-        if has_fault and not model.nodes[victim].stored.objects and self._has_options(victim):
-            model.nodes[victim].keep_handover(change.old[victim], change.new[victim])
+        rolled_back = [victim] if has_fault else []
+        if way == "guarded":
+            guarded, rolled_back = self._ended_guards(earlier_guards)
+            demand(victim in rolled_back or not has_fault, 3, f"{victim} is not rolled back after {fault}")
+            demand(self.outcome == "failed" or not rolled_back, 2, f"{rolled_back} are rolled back without a fault")
+            unguarded = [host for host in change.old if host not in guarded and change.alters_connections(host)]
+            demand(run.code or not unguarded, 3, f"the run succeeds without a guard on {unguarded}")
+        written = self._note_write(way, run, hosts, guarded, rolled_back)
+        for host in rolled_back:
+            if not model.nodes[host].stored.objects and self._has_options(host):
+                model.nodes[host].keep_handover(change.old[host], change.new[host])
         demand(run.code or not has_fault, 3, f"the run succeeds after {fault}")
         demand(not set(written) & set(lacking), 4 if model.null else 1, f"{lacking} got a null or an incomplete export")
         if self.outcome == "refused":
@@ -243,6 +259,18 @@ class Windows:
             self._events.reboot(victim)
         return run, guarded
 
+    def _ended_guards(self, earlier: dict[str, dict[str, Any]]) -> tuple[list[str], list[str]]:
+        """Return the hosts that have had a guard since ``earlier``, and those of them that were rolled back.
+
+        docs/real-connections.md, "What is rolled back": a failure undoes its whole batch. The role chooses the batches,
+        so the nodes tell which of them have confirmed. The check of the connections then shows whether that is true.
+        """
+        machines = self._world.machines
+        armed = [host for host in earlier if machines[host].has_armed_guard()]
+        demand(not armed, 3, f"the run has left an armed guard on {armed}")
+        ended = {host: last["outcome"] for host in earlier if (last := machines[host].last_guard()) != earlier[host]}
+        return list(ended), [host for host, outcome in ended.items() if outcome != "confirmed"]
+
     def _note_write(self, way, run, hosts, guarded, rolled_back):
         """Tell the model what a run has done by its exit code, its probes and its recap. Return the changed hosts."""
         model, desired = self._model, self._model.desired(hosts)
@@ -252,14 +280,15 @@ class Windows:
             model.end_without_guard(way, hosts, hosts if run.code else ())
         else:
             failed = re.findall(r"(\w+) +: ok=.* (?:unreachable|failed)=[1-9]", run.stdout)
-            model.end_without_guard(way, re.findall(r"(\w+) +: ok=", run.stdout), failed)
-        changed = [host for host in guarded if host != rolled_back]
-        if (node := model.nodes.get(rolled_back)) and node.shares_objects and not node.stored.objects:
-            node.other_objects = node.rules.objects and model.objects
+            model.end_without_guard("role", re.findall(r"(\w+) +: ok=", run.stdout), failed)
+        changed = [host for host in guarded if host not in rolled_back]
+        for node in map(model.nodes.get, rolled_back):
+            if node.shares_objects and not node.stored.objects:
+                node.other_objects = node.rules.objects and model.objects
         if way == "role":
             changed = [host for host in desired if run.changed(host)]
         for host in changed:
-            model.write(host, desired[host], has_guard=way == "apply")
+            model.write(host, desired[host], has_guard=way != "role")
         if run.code:
             return changed
         for host, rules in desired.items():
@@ -351,10 +380,11 @@ def _check_refusal(run, change, written):
 
 
 def _playbook(way, serial=False, two_plays=False, pin=False):
+    prefix = "pinned-" if pin == "play" else ""
     if way == "role":
-        name = "two.yml" if two_plays else "serial.yml" if serial else "site.yml"
-        return [f"pinned-{name}" if pin == "play" else name]
-    return ["metal.nodenet.apply", *(["-e", "nodenet_serial=1"] if serial else [])]
+        return [prefix + ("two.yml" if two_plays else "serial.yml" if serial else "site.yml")]
+    playbook = f"{prefix}guarded.yml" if way == "guarded" else "metal.nodenet.apply"
+    return [playbook, *(["-e", "nodenet_serial=1"] if serial else [])]
 
 
 def _gate_options(review, pin, accept):

@@ -110,7 +110,7 @@ class World:
                 next_move = time.monotonic() + 2
 
         next_move = 0
-        self.controller.write_inventory(self.model, self.machines, **by_host or {})
+        self.controller.write_inventory(self.model, self.machines, playbook, **by_host or {})
         return self.controller.run(playbook, *options, meanwhile=meanwhile, **callbacks)
 
     def _pods_reached(self, hosts):
