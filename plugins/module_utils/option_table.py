@@ -52,7 +52,7 @@ def _given_value(spec: Mapping[str, Any], value: Any, place: str) -> Any:
         raise ValueError(f"{place}: {str(value)!r} is not a dictionary. Give it a value, or remove it")
     if spec.get("type") != "list":
         has_suboptions = "options" in spec and isinstance(value, Mapping)
-        return _given_suboptions(spec["options"], value, place) if has_suboptions else value
+        return _given_suboptions(spec, value, place) if has_suboptions else value
     if isinstance(value, str) and not value.replace(",", "").strip():
         raise ValueError(f"{place}: {str(value)!r} is not a list. Use [] for none, or null to leave it unset")
     if not isinstance(value, (list, tuple)):
@@ -64,12 +64,16 @@ def _given_value(spec: Mapping[str, Any], value: Any, place: str) -> Any:
             for index, item in enumerate(value)]
 
 
-def _given_suboptions(spec: Mapping[str, Mapping[str, Any]], value: Mapping[str, Any], place: str) -> dict[str, Any]:
+def _given_suboptions(spec: Mapping[str, Any], value: Mapping[str, Any], place: str) -> dict[str, Any]:
+    required = {name for name, suboption in spec["options"].items() if suboption.get("required")}
+    for alternatives in spec.get("required_one_of", ()):
+        if all(value.get(name) is None for name in alternatives):
+            required.update(alternatives)
     for name, item in value.items():
         # Ansible would name neither the item nor the variable.
-        if item is None and spec.get(name, {}).get("required"):
+        if item is None and name in required:
             raise ValueError(f"{place}.{name}: the field is null. Give it a value")
-    return given_options(spec, value, f"{place}.")
+    return given_options(spec["options"], value, f"{place}.")
 
 
 class Option:
