@@ -6,4 +6,5 @@ bugfixes:
   - Modules - after a reboot or a rollback, a null for ``enabled`` of ``floating_ip``, or for ``workload_prefixes`` or
     ``exclude_interfaces`` of ``calico_host_ips``, lifted the restriction if Felix's configuration had another value.
     If you set one of them, the first run of this version can report a changed configuration, which records that.
-  - Modules - the error for a mapping of ``floating_ip`` whose ``internal`` is null named neither the variable nor the item.
+  - Modules - the error for a mapping of ``floating_ip`` whose ``internal`` is null named neither the variable nor
+    the item.
