@@ -151,7 +151,7 @@ class CallbackModule(CallbackBase):
         if self._outcomes:
             output.show(self._outcomes.format(self._display.columns))
             if self._run and (lines := WriteResult(self._run, self._outcomes).finish()):
-                output.show("\n".join([*map(printable, lines), ""]))
+                output.show("\n".join(["", *map(printable, lines), ""]))
         if self._report:
             output.show(self._report)
         if stranded := take_stranded_addresses():

@@ -9,8 +9,10 @@ on the port of shop/web, and nothing listens on ``DEAD``. shop/inner accepts onl
 
 from __future__ import annotations
 
+import re
 import sys
 from contextlib import contextmanager
+from copy import deepcopy
 from dataclasses import dataclass
 from ipaddress import ip_address
 
@@ -119,13 +121,26 @@ class TriedSite:
                                            for version in VERSIONS]}} for number in NUMBERS]
         return [*nodes, *(item for name, service in self.services.items() for item in service.objects(name))]
 
-    def _export(self):
-        return str(self.fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": self.objects()}))
+    def _export(self, name="cluster.json"):
+        return str(self.fleet.write(name, {"apiVersion": "v1", "kind": "List", "items": self.objects()}))
 
-    def write_unprotected(self):
+    def remove_pod(self, number):
+        self.hosts[f"pod{number}"].ip("link", "del", "eth0")
+
+    def keep_input_of(self, names):
+        """Return the variables with which some hosts keep the present input, whatever is edited later."""
+        variables = {"node_cluster": self._export("earlier.json"), **deepcopy(self._variables_of_options())}
+        variables["kube_nat_masquerade_all"] = bool(variables.get("kube_nat_masquerade_all"))
+        return dict.fromkeys(names, variables)
+
+    def _variables_of_options(self):
+        return {f"{prefix_of(module)}_{option}": value for module, options in self.options.items()
+                for option, value in options.items()}
+
+    def write_unprotected(self, without=()):
         cluster = {"cluster": self._export(), "remote_src": True}
         for name, host in self.fleet.nodes.items():
-            for module, options in self.options.items():
+            for module, options in () if name in without else self.options.items():
                 own = {"kube_nat_chains": {**cluster, "node_name": name},
                        "floating_ip": {} if name == "node1" else {"mappings": []}}.get(module, {})
                 result = host.module(module=MODULES[module], remember=True, state_dir=str(self.fleet.state_dir(name)),
@@ -143,18 +158,26 @@ class TriedSite:
             "node_name": "{{ inventory_hostname }}", "node_prerequisites": False, "persistence_units": "never",
             "nodenet_dir": "reports", "node_expect": expect, "node_probe_expectations": True,
             "node_calico_nat": "calico_masq" in self.options, "calico_nat_host_ips": False,
-            **{f"{prefix_of(module)}_{option}": value for module, options in self.options.items()
-               for option, value in options.items()}, **variables}
+            **self._variables_of_options(), **variables}
         hosts = {name: {**({} if name == "node1" else {"calico_nat_floating_ip_mappings": []}),
                         **(of_hosts or {}).get(name, {})} for name in self.fleet.nodes}
         self.fleet.write("inventory.yml", {"nodes": {"hosts": hosts, "vars": common}})
 
     def run(self, way, *options, play=None, **variables):
-        """Run ``role``, or a playbook of the collection."""
-        self.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"],
-                                       **(play or {})}])
-        return self.fleet.run("site.yml" if way == "role" else f"metal.nodenet.{way}", *options,
+        """Run ``role``, the same after a play that ``reviews`` all nodes, or a playbook of the collection."""
+        plays = [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], **(play or {})}]
+        if way == "reviews":
+            review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
+            plays.insert(0, {"hosts": "nodes", "gather_facts": False, "tasks": [review]})
+        self.fleet.write("site.yml", plays)
+        return self.fleet.run("site.yml" if way in ("role", "reviews") else f"metal.nodenet.{way}", *options,
                               namespace=self.hosts["router"].name, **variables)
 
     def has_guards(self):
         return any(self.fleet.folder.glob("state/*/guard/armed.json"))
+
+
+def written_batches(run):
+    """Return the hosts that each batch has written, as Ansible has printed them."""
+    tasks = re.findall(r"Start the rollback timer, and write the rules\] \**\n(.*?)\nTASK", run.stdout, re.DOTALL)
+    return [sorted(re.findall(r"(?m)^changed: \[(\w+)", text)) for text in tasks]

@@ -99,7 +99,7 @@ def _install_packages(role: RoleSteps) -> dict[str, Any]:
 
 
 def write_role_rules(role: RoleSteps) -> dict[str, Any]:
-    """Return the result of ``write_rules``, without the diffs, which the task of each step prints."""
+    """Return the result of ``write_rules``, without the results and diffs that the task of each step returns."""
     record, installed = role.record, role.record.written.get(_PACKAGES)
     # A later batch can begin minutes after the look. New packages can show rules that the look could not read.
     compares_again = role.is_pinned and not record.write.is_first and not (installed and installed.get("changed"))
@@ -107,8 +107,7 @@ def write_role_rules(role: RoleSteps) -> dict[str, Any]:
     if installed and BEFORE_RULES in record.written:
         record.written[BEFORE_RULES] = with_installation(record.written[BEFORE_RULES], installed)
         record.save()
-    result.pop("diff", None)
-    return result
+    return {key: value for key, value in result.items() if key not in ("diff", "modules")}
 
 
 def _looked_plans(role: RoleSteps) -> dict[str, str]:

@@ -91,4 +91,5 @@ def show_result(table: Outcomes) -> None:
     _PLAYS.clear()
     # A run without changes creates no directory that the user has not named.
     lines = WriteResult(WriteRun(hosts_by_run, default if hosts_by_run else existing), table).finish()
-    show_report([*table.format(Display().columns).splitlines(), *lines])
+    rows = table.format(Display().columns).splitlines()
+    show_report([*rows, "", *lines] if lines else rows)

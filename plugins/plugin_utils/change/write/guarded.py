@@ -110,7 +110,7 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
         write.stage = GuardStage.ARMED
     result = _task_result(modules, results, failure)
     record.forget_results()
-    record.written = {} if failure else {**result.pop("modules", {}), **_of_other_steps(results)}
+    record.written = {} if failure else {**result.get("modules", {}), **_of_other_steps(results)}
     record.save()
     if not failure:
         if window.has_guard and not is_check:

@@ -62,7 +62,7 @@ class WriteResult:
             except (OSError, StateError) as error:
                 advice.append(f"nodenet_dir: the result cannot be saved in {self._run.folder}: "
                               f"{getattr(error, 'strerror', None) or error}")
-        return [*tried, "", *advice] if advice else tried
+        return [*tried, "", *advice] if tried and advice else [*tried, *advice]
 
     def _hosts_with(self, *results: str) -> list[str]:
         return [host for host, outcome in self._table.by_host.items() if outcome.result in results]

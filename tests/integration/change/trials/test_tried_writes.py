@@ -66,8 +66,9 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
 @pytest.mark.parametrize(("way", "source", "client"), [
     ("apply", "shop/pod2", "shop/pod2 on node2"), ("role", "node3", "node3"), ("role", "outside", "the controller")])
 def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, source, client):
+    of_hosts = site.keep_input_of(["node2", "node3"])
     site.services["web"].endpoints += pods(3)[1:]
-    site.set([{"from": source, "to": f"node1:{NODE_PORT}"}])
+    site.set([{"from": source, "to": f"node1:{NODE_PORT}"}], of_hosts)
     assert is_undone(site, way, f"rolled back node1 {client} to [2001:db8:1::11]:30080 worked before the write, and "
                      "was refused in", "It works again", play={"serial": 1})
 

@@ -76,7 +76,7 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
 
     applied = fleet.playbook("apply", **PLAN).ok()
     assert applied.changed("node1") and applied.changed("node2")
-    assert applied.stdout.endswith("\n2 nodes: 2 changed\n")
+    assert "\n2 nodes: 2 changed\n\nTo undo this run: " in applied.stdout.rpartition("PLAY RECAP")[2]
     text = fleet.nodes["node1"].save("ipv4")
     for part in ("KUBE-SVC-", "cali-nat-outgoing", "cali-cidr-block"):
         assert part in text
@@ -153,7 +153,7 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     assert foreign(fleet) == before
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
     assert "rolled back node1 Run probe (command): never" in run.flat
-    assert run.stdout.endswith("\n2 nodes: 1 rolled back, 1 not reached\n")
+    assert "\n2 nodes: 1 rolled back, 1 not reached\n\nCorrect the cause" in run.stdout.rpartition("PLAY RECAP")[2]
     # The canary failed, so apply must not connect to the second node.
     assert "node2" not in run.stdout.partition("PLAY [Apply]")[2].partition("PLAY RECAP")[0]
     # No guard is left that would prevent another run.
@@ -271,8 +271,9 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
     assert fleet.saves()["node2"] == before["node2"]
     fleet.write("cluster.json", cluster(["10.244.1.6"]))
     apply(cluster(["10.244.1.7"])).ok()
-    assert "10.244.1.6" in fleet.nodes["node1"].save("ipv4")
-    assert "10.244.1.7" in fleet.nodes["node2"].save("ipv4")
+    # Only node2 still lacks the edit, so it is the canary.
+    assert "10.244.1.6" in fleet.nodes["node2"].save("ipv4")
+    assert "10.244.1.7" in fleet.nodes["node1"].save("ipv4")
 
     fleet.nodes["node2"].iptables("-t", "nat", "-F", "KUBE-POSTROUTING")
     apply({}).failed("refused node2 kube_nat_chains: other changes than planned in KUBE-POSTROUTING")

@@ -167,7 +167,7 @@ def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
                            json.dumps({"nodenet_probes": [probe]})], cwd=fleet.folder, capture_output=True, text=True,
                           check=False, stdin=subprocess.DEVNULL, env={**os.environ, **settings})
     assert json.loads(done.stdout)["stats"]["node1"]["failures"] == 1
-    assert done.stderr.endswith("\n2 nodes: 1 rolled back, 1 not reached\n")
+    assert "\n2 nodes: 1 rolled back, 1 not reached\n\nCorrect the cause" in done.stderr
     assert "run_once" not in done.stderr
     assert ":KUBE-" not in node2.node.save("ipv4")
 

@@ -107,7 +107,7 @@ def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
         prerequisites_install=False, prerequisites_sysctl_file=f"{fleet.folder}/{{{{ inventory_hostname }}}}.conf")
     fleet.playbook("plan").ok()
     run = fleet.playbook("apply", **PLAN).ok()
-    assert run.stdout.endswith("\n3 nodes: 3 changed\n")
+    assert "\n3 nodes: 3 changed\n" in run.stdout.rpartition("PLAY RECAP")[2]
     # Nodes with systemd have one line instead of the note about missing units.
     assert len(re.sub(r" => \n {4}changed: false(\n {4}.*)+", "", run.text).splitlines()) <= 150, run.text
 

@@ -55,6 +55,12 @@ def hang(fleet, condition="true", command="echo $$ >>$HUNG; exec sleep 900"):
     set_stuck_variables(fleet, ansible_python_interpreter=str(python))
 
 
+def hang_in_write(fleet):
+    """Let the execution that arms the guard of node2 never end."""
+    hang(fleet, command=f'{sys.executable} "$@"; test -d {fleet.state_dir("node2")}/guard || exit 0; '
+                        "echo $$ >>$HUNG; exec sleep 900")
+
+
 def freeze_ssh(fleet):
     """Connect to node2 with SSH, and stop its sshd when a module starts. Return a function that lists our ssh."""
     folder = fleet.folder
@@ -176,7 +182,7 @@ def test_with_the_default_limit_a_node_that_hangs_does_not_roll_its_batch_back(f
     hangs_on_node2 = ["sh", "-c", "{{ 'sleep 900' if inventory_hostname == 'node2' else 'true' }}"]
     variables = {"nodenet_probes": [{"name": "slow", "command": hangs_on_node2}]} if place == "probe" else {}
     if place == "write":
-        hang(fleet, f"test -d {fleet.state_dir('node2')}/guard")
+        hang_in_write(fleet)
     if place == "probe task":
         tasks = fleet.write("probes.yml", [{"ansible.builtin.command": {"argv": hangs_on_node2}}])
         variables = {"nodenet_probe_tasks": str(tasks)}
@@ -206,7 +212,7 @@ def test_another_playbook_on_the_command_line_takes_neither_limit_nor_report_awa
 
 @pytest.mark.slow
 def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
-    hang(fleet, f"test -d {fleet.state_dir('node2')}/guard")
+    hang_in_write(fleet)
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=15)
     run.failed("Its guard kept running while the batch waited for node2", "2 nodes: 1 rolled back, 1 failed")
     assert not has_services(fleet, "node1") and not has_services(fleet, "node2")
