@@ -28,6 +28,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
+    EntryTargets,
+    ExpectedTrial,
+    Tally,
+    TrialSet,
+    TrialTarget,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import (
     PodDirectory,
     PodLocation,
@@ -55,11 +63,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     FailedAttempt,
     note_attempt,
     save_last_run,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import trial_data
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import WORKLOAD_FIELDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
@@ -72,6 +83,7 @@ FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
+    "result.json": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
@@ -109,6 +121,7 @@ def current_formats(folder):
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     save_last_run(str(folder / ".nodenet"), "run-3", "node1")
     note_attempt(str(folder / ".nodenet"), ["node1"], FailedAttempt("apply", 1.5))
+    note_outcomes(str(folder / ".nodenet"), "run-3", {"node1": (["mark"], "a probe has failed")}, {})
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
     for path in stored_files(folder).values():
         kind = next(one for pattern, one in FILES.items() if path.match(pattern))
@@ -131,6 +144,10 @@ def current_formats(folder):
     found[formats.RUNTIME_RECORD.name].update(
         _to_json(FlowSelector("ipv4", frozenset(), 0, frozenset(), "", "", untranslated=True)))
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))
+    trial = ExpectedTrial("pods to shop/db", TrialTarget("", "10.96.0.1", 80, "tcp"), after=Tally(), again=Tally())
+    entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/db"}))
+    sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]))
+    found[formats.WRITE_RESULT.name].update(keys(trial_data([sender]), ".trials"))
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})

@@ -21,7 +21,17 @@ from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.follower import follower, write_options
 from support.networks.path_network import FAR, INTERNAL, NUMBERS, POD, VERSIONS
-from support.networks.tried_site import CLUSTER_IP, DEAD, NODE_PORT, SPARE, TriedSite, pods, routed_pod, target
+from support.networks.tried_site import (
+    CLUSTER_IP,
+    DEAD,
+    NODE_PORT,
+    SPARE,
+    TriedSite,
+    pods,
+    routed_pod,
+    target,
+    written_batches,
+)
 from support.packets.servers import working
 
 pytestmark = [pytest.mark.slow, pytest.mark.seeded]
@@ -59,32 +69,50 @@ def edit(site, chance, module):
 @pytest.mark.parametrize("seed", range(sample_size(2, 30)))
 def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
     chance = random.Random(seed)
-    way, kind, batches = map(chance.choice, (["role", "apply"], ["routed", "bridge"], [[1, 2], [3]]))
+    way, kind, forks = map(chance.choice, (["role", "reviews", "apply"], ["routed", "bridge"], [1, 2, 5]))
+    sizes = chance.choice([None, None, [1, 2], [3]])
+    unchanged, without_pods = chance.sample(NODES, chance.choice([0, 0, 1, 2])), chance.choice(["", "node3"])
     with ExitStack() as stack:
-        site = TriedSite(stack, tmp_path, kind, with_calico=True)
-        assert working(site.hosts, CONNECTIONS) == CONNECTIONS
+        site, connections = TriedSite(stack, tmp_path, kind, with_calico=True), set(CONNECTIONS)
+        if without_pods:
+            site.remove_pod(3)
+            connections -= {connection for connection in connections if connection[0] == "pod3"}
+        assert working(site.hosts, connections) == connections
+        before, of_hosts = site.fleet.saves(), site.keep_input_of(unchanged)
         for module in chance.sample(list(site.options), 2):
             edit(site, chance, module)
-        site.set(EXPECT, nodenet_serial=batches)
-        run = site.run(way, play={"serial": batches})
-        assert working(site.hosts, CONNECTIONS) == CONNECTIONS and not site.has_guards(), run.text
+        site.set(EXPECT, of_hosts, **({"nodenet_serial": sizes} if sizes else {}))
+        run = site.run(way, f"--forks={forks}", play={"serial": [1, "100%"]} if way == "reviews" else {})
+        assert working(site.hosts, connections) == connections and not site.has_guards(), run.text
+
         written = site.fleet.saves()
-        site.write_unprotected()
-        broken = CONNECTIONS - working(site.hosts, CONNECTIONS)
+        site.write_unprotected(without=unchanged)
+        broken = connections - working(site.hosts, connections)
+        changing = {name for name, rules in site.fleet.saves().items() if rules != before[name]}
+        kept, batches = sorted(name for name in NODES if written[name] != before[name]), written_batches(run)
+        if not sizes and batches:
+            assert len(batches[0]) == 1 and max(map(len, batches)) <= forks, run.text
+            # Serial has chosen the first node. Otherwise one that changes only what it stores is no canary.
+            assert way == "reviews" or not changing or batches[0][0] in changing, run.text
         if not broken:
-            assert "6 expectations: 6 work" in run.ok().flat and site.fleet.saves() == written
+            assert re.search(r"6 expectations: \d work", run.ok().flat) or not changing, run.text
+            assert site.fleet.saves() == written
         elif "BREAK" in run.failed().text:
-            assert "rolled back" not in run.flat
+            assert "rolled back" not in run.flat and not kept
         else:
             assert re.search(r"rolled back node.* (It works|They work) again.* broken by this run", run.flat), run.text
             assert any(f"{target(*connection[1:])} worked before" in run.flat for connection in broken)
-        print(way, kind, "refused" if "BREAK" in run.text else "undone" if broken else "confirmed")
+            assert not kept or "back, too: ansible-playbook" in run.flat
+        if batches:
+            outcomes = site.fleet.read("reports/result.json")["hosts"]
+            assert [name for name in sorted(changing) if outcomes[name]["result"] == "changed"] == kept, run.text
+        print(way, kind, forks, batches, "refused" if "BREAK" in run.text else "undone" if broken else "confirmed")
 
 
 def write_harmlessly(site, number, expect):
     site.options["kube_nat_chains"]["masquerade_bit"] = 10 + number % 2
     site.set(expect)
-    run = site.run(("role", "apply")[number % 2], "--limit", "node1,node2", play={"serial": 1}).ok()
+    run = site.run(("role", "apply")[number % 2], "--limit", "node1,node2").ok()
     assert run.changed() and "Try the expected connections after the write" in run.flat, run.text
 
 
