@@ -86,12 +86,12 @@
       any_errors_fatal: true
       register: fleet_snapshot
 
+    # With run_once, Ansible skips the task once, and not for each host.
+    - name: Write another canary if the last batch has shown nothing
+      ansible.builtin.include_tasks: tasks/next_canary.yml
+      when: fleet_snapshot.canary | length > 0
+      run_once: "{{ fleet_snapshot.canary | length == 0 }}"
+
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply_node.yml
-      vars:
-        nodenet_has_look: true
-
-    - name: Record the outcome, and stop if a node failed
-      nodenet_outcome:
-        changes: "{{ fleet_written.changes | default([]) if fleet_decision.changes | default([]) else [] }}"
-      any_errors_fatal: true
+      when: inventory_hostname not in fleet_snapshot.written

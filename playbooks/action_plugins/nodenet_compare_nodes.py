@@ -101,7 +101,7 @@ class ActionModule(Step):
         if not groups:
             limits = limits_of(Window.of_host(self.host), self.variables, self._task)
             with ReviewStore.locked() as store:
-                store.batches = batches_of(hosts, records, VerdictNotes.of(fleet.verdict).moves.values(), limits)
+                store.batches = batches_of(hosts, records, store.verdict_notes.moves.values(), limits)
             return {}
         stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
         message = _message(groups, stopped, has_only_losses=losses.keys() == stopped.keys())
@@ -136,7 +136,7 @@ def _judge_losses(records: list[HostChanges]) -> Fleet:
     fleet = judge_fleet(records)
     with ReviewStore.locked() as store:
         store.taken_over = sorted(fleet.verdict.taken_over)
-        store.note_exemptions(VerdictNotes.of(fleet.verdict))
+        store.note_verdict(VerdictNotes.of(fleet.verdict))
     for warning in unused_warnings(fleet.verdict):
         Display().warning(printable(warning))
     lines = terminal_lines([entry for entry in fleet.entries if entry.is_accepted or entry.kind in OF_EXPECTATIONS])

@@ -24,7 +24,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier
     marks_of,
     rollback_warnings,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import begin_write
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import begin_write, install_packages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
@@ -36,7 +36,7 @@ class ActionModule(Step):
 
     _requires_connection = True
     ARGUMENTS = {"cluster": {"type": "str", "default": ""},
-                 # The task before the prerequisites gets the results of all steps, and decides nothing.
+                 # The first task gets the results of all steps, and decides nothing.
                  "only_looks": {"type": "bool", "default": False}, "run_id": {"type": "str"}, "dir": {"type": "str"},
                  "selects_objects": {"type": "bool", "default": False},
                  # Whether an earlier play has compared all nodes.
@@ -54,6 +54,18 @@ class ActionModule(Step):
         return NodeModules(self, self.variables, arguments["cluster"]).look(demands_of_check(window))
 
     def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
+        installed = {} if self._task.check_mode else install_packages(modules)
+        if installed.get("failed"):
+            return installed
+        if installed.get("changed"):
+            # The modules may now read what they could not.
+            modules.record.forget_results()
+            modules.look_at_steps(demands_of_check(window), is_check=True)
+        sets_sysctls = modules.record.sets_sysctls and window.has_guard and not self._task.check_mode
+        return self._begin(modules, window, sets_sysctls, arguments)
+
+    def _begin(self, modules: NodeModules, window: Window, sets_sysctls: bool,
+               arguments: dict[str, Any]) -> dict[str, Any]:
         plan, failure = check_and_approve(modules, window)
         record, results = modules.record, plan.results
         changes = [name for name, result in results.items() if result.get("changed")]
@@ -66,9 +78,10 @@ class ActionModule(Step):
         if failure:
             return failure
         found = plan.record(self.host, modules.gate) if changes else HostChanges(self.host)
+        found = found._replace(sent=modules.sent, sets_sysctls=sets_sysctls)
         for warning in rollback_warnings(arguments["dir"], marks_of(found.modules)):
             Display().warning(printable(warning))
-        begun = begin_write(modules, window, found._replace(sent=modules.sent), arguments["run_id"], arguments["dir"])
+        begun = begin_write(modules, window, found, arguments["run_id"], arguments["dir"])
         if begun.get("failed"):
             return begun
         python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")

@@ -17,15 +17,19 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store
     OF_APPLY,
     ReviewStore,
     begin_review,
+    read_records,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.batches import plan_batches
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.batches import BatchLimits, plan_batches
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import announce_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import (
+    NEXT_CANARY,
     RunningBatch,
     forks_of,
     limits_of,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import senders_of_batch
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import lacks_evidence
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -48,9 +52,9 @@ class ActionModule(Step):
     """Name the hosts of the batch. For apply, also read the cluster and compare it with the plan."""
 
     # For apply: the result of this task at the start of the run.
-    ARGUMENTS = {"run": {"type": "dict"}}
+    ARGUMENTS = {"run": {"type": "dict"}, "continues_batch": {"type": "bool", "default": False}}
 
-    def step(self, run: dict[str, Any] | None) -> dict[str, Any]:
+    def step(self, run: dict[str, Any] | None, continues_batch: bool) -> dict[str, Any]:
         """Return all hosts if this is the first batch, and the time; for apply, the snapshot and ``_OF_RUN``."""
         playbook = self.variables.raw[PLAYBOOK]
         # The first play of remove has done this, before it has read the nodes.
@@ -69,7 +73,7 @@ class ActionModule(Step):
                 refuse_preview(self.variables)
             # This refuses the value that only a preview accepts.
             wants_pod(self.variables.get)
-            snapshot = self._next_batch(run) if run else self._start()
+            snapshot = self._next_batch(run, continues_batch) if run else self._start()
         except (AnsibleError, *INPUT_ERRORS) as error:
             return {**result, "failed": True, "msg": getattr(error, "message", None) or str(error)}
         return {**snapshot, **result, "changed": False}
@@ -95,15 +99,18 @@ class ActionModule(Step):
         return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,
                 "compares_nodes": judges_losses or any(of_host.plan_name for of_host in windows.values())}
 
-    def _next_batch(self, run: dict[str, Any]) -> dict[str, Any]:
-        hosts = list(map(str, self.variables.get("ansible_play_batch")))
-        RunningBatch(hosts, forks_of(self.variables, self._task)).begin()
-        for host in hosts:
+    def _next_batch(self, run: dict[str, Any], continues_batch: bool) -> dict[str, Any]:
+        """Also return ``canary``, the hosts that are written before the rest, and those that are ``written``."""
+        written = [*run["written"], *run["canary"]] if continues_batch else []
+        hosts = [host for host in map(str, self.variables.get("ansible_play_batch")) if host not in written]
+        canary = _next_canary(hosts) if lacks_evidence(senders_of_batch()) else []
+        RunningBatch(canary or hosts, forks_of(self.variables, self._task)).begin()
+        for host in canary or hosts:
             HostRecord(host).save()
         window = Window.of_host(self.host)
-        if not window.has_current_endpoints:
-            return run
-        return {**self._input(window), **{key: run[key] for key in _OF_RUN}}
+        if window.has_current_endpoints:
+            run = {**self._input(window), **{key: run[key] for key in _OF_RUN}}
+        return {**run, "canary": canary, "written": written}
 
     def _input(self, window: Window) -> dict[str, Any]:
         snapshot = self._snapshot(window)
@@ -121,3 +128,11 @@ class ActionModule(Step):
         if window.plan and not window.plan.has_snapshot:
             return {}
         return save_node_cluster(self, self.variables, {"dest": dest})
+
+
+def _next_canary(hosts: list[str]) -> list[str]:
+    """Return the hosts of a batch that are written alone; none if the batch has no others."""
+    show(NEXT_CANARY)
+    first, *others = plan_batches(hosts, read_records(OF_APPLY, hosts), ReviewStore.read().verdict_notes.moves.values(),
+                                  BatchLimits([1], is_given=True, forks=1, total=len(hosts)))
+    return first if others else []

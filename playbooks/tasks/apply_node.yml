@@ -1,22 +1,14 @@
 ---
 # Applies the desired state to one node, and rolls it back if anything fails.
 - name: Apply
+  vars:
+    nodenet_has_look: true
   block:
     - name: Look at the node
       nodenet_decide:
         cluster: "{{ fleet_snapshot.path | default('') }}"
         only_looks: true
         was_compared: "{{ fleet_snapshot.compares_nodes }}"
-
-    - name: Install packages, load the kernel module and set sysctls
-      ansible.builtin.import_role:
-        name: metal.nodenet.node
-        tasks_from: prerequisites
-        rolespec_validate: false
-        public: false
-      vars:
-        # The write sets route_localnet after the rules.
-        node_rules_follow: true
 
     - name: Determine the changes
       nodenet_decide:
@@ -28,7 +20,18 @@
 
     - name: Change the rules
       ansible.builtin.include_tasks: ../../roles/node/tasks/guard/write.yml
-      when: fleet_decision.changes | length > 0
+      when: fleet_decision.writes
+
+    # If the node was written, this task and the next one only return their results.
+    - name: Install packages, load the kernel module and set sysctls
+      ansible.builtin.import_role:
+        name: metal.nodenet.node
+        tasks_from: prerequisites
+        rolespec_validate: false
+        public: false
+      vars:
+        # The write sets route_localnet after the rules.
+        node_rules_follow: true
 
     - name: Enable or stop restoring after reboots and flushes
       ansible.builtin.import_role:
@@ -39,3 +42,8 @@
   rescue:
     - name: Roll back
       ansible.builtin.import_tasks: ../../roles/node/tasks/guard/roll_back.yml
+
+- name: Record the outcome, and stop if a node failed
+  nodenet_outcome:
+    changes: "{{ fleet_written.changes | default([]) if fleet_decision.changes | default([]) else [] }}"
+  any_errors_fatal: true

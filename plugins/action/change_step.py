@@ -16,7 +16,7 @@ from ..plugin_utils.change.pin.window import Window
 from ..plugin_utils.change.records.store import ReviewStore
 from ..plugin_utils.change.role.guarded import begin_role_write, write_role_rules
 from ..plugin_utils.change.role.host_tasks import HostReview
-from ..plugin_utils.change.role.rollout import end_batch, leave_batch
+from ..plugin_utils.change.role.rollout import end_batch, leave_batch, own_batch
 from ..plugin_utils.change.role.steps import RoleSteps
 from ..plugin_utils.change.write.guarded import confirm_write, undo_write, write_rules
 from ..plugin_utils.change.write.run_probe import run_probe
@@ -49,7 +49,8 @@ class ActionModule(Step):
         if step == "refuse":
             return review.refuse()
         of_role = {"look": review.look, "join_modules": review.join_modules, "summarise": review.summarise,
-                   "begin_write": lambda: begin_role_write(self._role()), "end_batch": lambda: end_batch(self._role())}
+                   "begin_write": lambda: begin_role_write(self._role()), "own_batch": lambda: own_batch(self.host),
+                   "end_batch": lambda: end_batch(self._role(), **arguments)}
         if step not in of_role:
             raise ValueError(f"step: {step!r} is not check_variables, or a step of the collection's own tasks")
         return noting_failure(self.variables, of_role[step])

@@ -14,7 +14,7 @@ from ansible.plugins.action import ActionBase
 from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ..plugin_utils.change.look.clearance import stop_if_refused
-from ..plugin_utils.change.look.host_record import HostRecord, ReviewStage
+from ..plugin_utils.change.look.host_record import PACKAGES, HostRecord, ReviewStage
 from ..plugin_utils.change.look.host_steps import needs_prerequisites
 from ..plugin_utils.common.node.packages import package_names
 from ..plugin_utils.common.node.role_arguments import prepare_arguments
@@ -72,13 +72,22 @@ class ActionModule(ActionBase):
         arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
         record = HostRecord.read(host)
         limit_guarded_role(self, settings)
-        result = record.take_written(arguments["stage"]) if HAS_LOOK in variables else None
-        if result is None:
-            result = self._run_module(record, arguments, variables)
+        result = self._result(record, arguments, variables)
         if HAS_LOOK in variables and not is_check:
             record.note_step(result)
         result.pop(NEWER_PYTHON, None)
         return shown_result(result, host, collects_notes=record.stage != ReviewStage.NONE and HAS_LOOK in variables)
+
+    def _result(self, record: HostRecord, arguments: Mapping[str, Any], variables: dict[str, Any]) -> dict[str, Any]:
+        """Return the result of the task. A guarded write has installed the packages and set the sysctls already."""
+        if HAS_LOOK not in variables:
+            return self._run_module(record, arguments, variables)
+        installed = record.take_written(PACKAGES)
+        result = record.take_written(arguments["stage"])
+        if result is None:
+            result = self._run_module(record, arguments if installed is None else {**arguments, "install": False},
+                                      variables)
+        return with_installation(result, installed or {})
 
     def _run_module(self, record: HostRecord, arguments: Mapping[str, Any],
                     variables: dict[str, Any]) -> dict[str, Any]:
@@ -167,4 +176,5 @@ class ActionModule(ActionBase):
             action = loaders.action_loader.get(task.action, task=task, connection=self._connection, loader=self._loader,
                                                play_context=self._play_context, templar=self._templar,
                                                shared_loader_obj=loaders)
+            limit_guarded_role(action, Variables.of_task(self, variables))
             return dict(action.run(task_vars=variables))

@@ -24,6 +24,7 @@ from .stored.formats import (
     GUARD_RECORD,
     LAST_APPLIED,
     LATER_CHANGES,
+    OLD_SETTINGS,
     ROLLBACK_SNAPSHOT,
     RUN_HISTORY,
 )
@@ -53,7 +54,7 @@ LOG = "guard.log"
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
-                    "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS}
+                    "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

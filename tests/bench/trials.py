@@ -4,8 +4,9 @@
 """Measure what real connections add to a write: ``python tests/bench/trials.py [NODES [ROUNDS]]`` (as root).
 
 Ten nodes by default have the Services and the twenty entries of ``expectations.py``, a client pod and a server pod.
-``apply`` writes a harmless option in its default batches, with and without ``node_probe_expectations``. The figures are
-medians of the CPU time of controller and nodes. The servers count the connections.
+``apply`` removes an endpoint of one Service or adds it again, in its default batches, with and without
+``node_probe_expectations``. The figures are medians of the CPU time of controller and nodes. The servers count the
+connections.
 Last, a Service gets an endpoint that drops all packets, and a client on the canary measures the outage.
 """
 
@@ -47,6 +48,14 @@ def wire(stack, router, servers, at, nodes):
     return host
 
 
+def edited(objects, edit):
+    """Return an export with other endpoints for one of the expected Services."""
+    for item in objects["items"]:
+        if (item["kind"], item["metadata"]["name"]) == ("EndpointSlice", "web4"):
+            item["endpoints"] = edit(item["endpoints"])
+    return objects
+
+
 def prepare(stack, folder, servers, nodes):
     router = stack.enter_context(node())
     router.exec("ip", "-batch", "-", text="link add lan up type bridge\naddr add 192.0.2.1/24 dev lan")
@@ -59,6 +68,7 @@ def prepare(stack, folder, servers, nodes):
     (folder / "python").chmod(0o755)
     fleet.write("ping.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [{"ansible.builtin.ping": None}]}])
     fleet.write("cluster.json", export(nodes))
+    fleet.write("edited.json", edited(export(nodes), lambda endpoints: endpoints[1:]))
     enter_namespace(router.name)
     measure(folder, [*APPLY, "-e", "nodenet_serial=100%"])
     return fleet
@@ -66,11 +76,8 @@ def prepare(stack, folder, servers, nodes):
 
 def outage(fleet):
     """Return the seconds between the first and the last failed connection on the canary."""
-    objects, failures = fleet.read("cluster.json"), []
-    for item in objects["items"]:
-        if (item["kind"], item["metadata"]["name"]) == ("EndpointSlice", "web4"):
-            item["endpoints"] = [{"addresses": ["198.18.0.1"]}]
-    fleet.write("cluster.json", objects)
+    fleet.write("cluster.json", edited(fleet.read("cluster.json"), lambda _old: [{"addresses": ["198.18.0.1"]}]))
+    failures = []
     with ThreadPoolExecutor(1) as thread:
         play = thread.submit(run, fleet.folder, *APPLY, *TRYING)
         while not play.done():
@@ -84,8 +91,7 @@ def outage(fleet):
 
 
 def main(nodes=10, rounds=3):
-    runs = [["ping.yml"], [*APPLY, "-e", "kube_nat_masquerade_bit=10"],
-            [*APPLY, *TRYING, "-e", "kube_nat_masquerade_bit=14"]]
+    runs = [["ping.yml"], [*APPLY, "-e", "node_cluster=edited.json"], [*APPLY, *TRYING]]
     with ExitStack() as stack:
         folder, servers = Path(stack.enter_context(tempfile.TemporaryDirectory())), CountingServers(stack)
         fleet = prepare(stack, folder, servers, nodes)

@@ -14,9 +14,12 @@ import json
 import re
 from collections import defaultdict
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, old_settings
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
@@ -83,6 +86,7 @@ FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
+    "guard/system.json": formats.OLD_SETTINGS,
     "result.json": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
@@ -107,6 +111,14 @@ def keys(value, path=""):
             yield from keys(part, f"{path}[]")
     else:
         yield f"{path}: {type(value).__name__}"
+
+
+def saved_settings(state_dir):
+    with mock.patch.object(guard, "read_armed", lambda _state_dir: SimpleNamespace(run_id="run")), \
+            old_settings.saving(state_dir, "run") as save:
+        save("/proc/sys/net/ipv4/ip_forward", "0")
+        save("/etc/sysctl.d/90-nodenet.conf", None)
+    return json.loads(Path(state_dir.file(*guard.SYSTEM)).read_text())
 
 
 def current_formats(folder):
@@ -148,6 +160,7 @@ def current_formats(folder):
     entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/db"}))
     sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]))
     found[formats.WRITE_RESULT.name].update(keys(trial_data([sender]), ".trials"))
+    found[formats.OLD_SETTINGS.name].update(keys(saved_settings(StateDir(str(folder / "settings")))))
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})

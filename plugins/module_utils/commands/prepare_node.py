@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -22,6 +23,8 @@ from ..system.sysctl_files import override_warnings, path_of, saved_value, with_
 
 #: The key of a result that asks the action plugin for packages. The module has then changed nothing.
 MISSING = "missing"
+#: In the steps of a role, such a result has under this key whether the module would change anything else.
+CHANGES_MORE = "changes_more"
 #: The names of kernel modules in that result. xt_comment stands for all that iptables needs.
 XT_COMMENT, BR_NETFILTER = "xt_comment.ko", "br_netfilter.ko"
 
@@ -77,11 +80,15 @@ _BRIDGE_CALLS = [_Sysctl(f"net.bridge.bridge-nf-call-{tool}", "prerequisites_bri
                  for tool, family in (("iptables", "IPv4"), ("ip6tables", "IPv6"))]
 _ROUTE_LOCALNET = _Sysctl("net.ipv4.conf.all.route_localnet", "prerequisites_route_localnet",
                           "node ports do not accept connections to loopback addresses")
+#: What the kernel also sets when one of them changes.
+_ALSO_SET = {_IP_FORWARD: ("ipv4/conf/*/forwarding", "ipv4/conf/all/accept_redirects"),
+             _IPV6_FORWARDING: ("ipv6/conf/*/forwarding",)}
 
 
-def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None]) -> dict[str, Any]:
-    """Run the module ``prepare_node`` and return its result. Raises ``NetfilterError``."""
-    changes = SystemChanges(options.check_mode)
+def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
+        save_old: Callable[[str, str | None], None] | None = None) -> dict[str, Any]:
+    """Run the module and return its result. ``save_old``: see ``SystemChanges``. Raises ``NetfilterError``."""
+    changes = SystemChanges(options.check_mode, save_old)
     if options.state == "absent":
         changes.remove_file(options.sysctl_file)
         changes.remove_file(options.modules_file)
@@ -154,6 +161,9 @@ def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> None:
                              "available. If it is, a real run loads it and sets its sysctls.")
     elif _can_load("br_netfilter"):
         changes.record("br_netfilter", "not loaded\n", "loaded\n")
+        # To load it switches these on. With all of them off, it has no effect.
+        for tool in ("iptables", "ip6tables", "arptables"):
+            changes.before_change(f"/proc/sys/net/bridge/bridge-nf-call-{tool}", "0")
         if not changes.check_mode:
             run_tool([find_tool("modprobe") or "modprobe", "br_netfilter"])
         changes.write_own_file(modules_file, _MODULES_TEXT)
@@ -223,6 +233,11 @@ def _set_now(sysctl: _Sysctl, current: str, changes: SystemChanges) -> None:
     if current == sysctl.value:
         return
     if not changes.check_mode:
+        for path in (path for pattern in _ALSO_SET.get(sysctl, ()) for path in glob.glob(f"/proc/sys/net/{pattern}")):
+            # Forwarding of all links is restored first, because that sets these again.
+            if not path.endswith("/all/forwarding") and (value := read_text(path)) is not None:
+                changes.before_change(path, value)
+        changes.before_change(f"/proc/sys/{path_of(sysctl.name)}", current)
         with open(f"/proc/sys/{path_of(sysctl.name)}", "w", encoding="ascii") as file:
             file.write(sysctl.value)
     changes.record(sysctl.name, f"{current}\n", f"{sysctl.value}\n")

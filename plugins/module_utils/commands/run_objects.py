@@ -27,9 +27,9 @@ def objects_of_run(node: NodeState, definition: ModuleDefinition[ModuleOptions],
     task = definition.options.from_params(with_one_file(params), True)
     state_dir = StateDir(task.state_dir)
     if definition.has_services and may_be_followed(task):
-        followed = input_for_check(state_dir, definition.name, node, task.cluster_read_at).merged(task, [])
-        if followed is not None:
-            return RunObjects(followed, has_earlier_run=True, is_followed=True)
+        followed = input_for_check(state_dir, definition.name, node, task.cluster_read_at)
+        if (objects := followed.merged(task, [])) is not None:
+            return RunObjects(objects, has_earlier_run=True, is_followed=True, are_current=not followed.warning)
     return _with_last_run(task, params, definition.has_services)
 
 

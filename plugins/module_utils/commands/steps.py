@@ -12,8 +12,9 @@ steps are then checked.
 from __future__ import annotations
 
 import gc
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -79,6 +80,8 @@ class _StepsRun:
         self.warnings_before_write: list[str] = []
         self.locks_out = False
         self._open_results: dict[str, OpenResult] = {}
+        #: The state directory and the run of the guard that this execution has armed.
+        self._guard: tuple[StateDir, str] | None = None
 
     def look(self, steps: Sequence[_Step], finds_lockouts: bool, is_judged: bool) -> None:
         """Fill ``results``, and write nothing.
@@ -232,9 +235,25 @@ class _StepsRun:
         params = _validated({"argument_spec": table.argument_spec()}, options)
         if params is None:
             return None
-        result, has_failed = outcome_of(lambda: run(table.from_params(params, is_check), *arguments, warnings.append),
-                                        params)
+        checked = table.from_params(params, is_check)
+        if module == "prepare_node":
+            run = partial(self._prepare, run)
+        result, has_failed = outcome_of(lambda: run(checked, *arguments, warnings.append), params)
+        if module == "commit_guard" and params["state"] == "armed" and not is_check:
+            self._guard = checked.directory, checked.run
         return {**result, WARNINGS: warnings, **({"failed": True} if has_failed else {})}
+
+    def _prepare(self, run: Callable[..., _Result], options: Any, *arguments: Any) -> _Result:
+        """Run ``prepare_node``. Under a guard, it saves each old value first."""
+        from ..agent.commit_confirm import old_settings
+        from .prepare_node import CHANGES_MORE, MISSING
+        if self._guard and not options.check_mode:
+            with old_settings.saving(*self._guard) as save:
+                return run(options, *arguments, save)
+        result = run(options, *arguments)
+        if MISSING in result:
+            result[CHANGES_MORE] = run(replace(options, install=False), False, lambda _warning: None)["changed"]
+        return result
 
 
 def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:

@@ -6,41 +6,72 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..expectations.results import as_json, from_json
-from ..expectations.trials.records import TrialPhase, TrialSet
+from ..expectations.trials.records import ExpectedTrial, TrialPhase, TrialSet
 from ..expectations.trials.sending import first_trials, later_trials
+from ..sender.pods import Source
 from .module_exit import exit_with
+
+if TYPE_CHECKING:
+    from ..expectations.layout import RunObjects
+    from ..node_state.state import NodeState
 
 
 def main() -> None:
-    """Run a phase of a ``TrialSet``, if there is one. With ``expectations``, find its targets first."""
-    module = AnsibleModule({"order": {"type": "str"}, "phase": {"type": "str"}, "expectations": {"type": "raw"}},
-                           supports_check_mode=True)
+    """Run a phase of a ``TrialSet``. With ``expectations``, find its targets first.
+
+    With ``services``, instead return their remaining ``endpoints`` now, or None if the node cannot know them.
+    """
+    module = AnsibleModule({"order": {"type": "str"}, "phase": {"type": "str"}, "expectations": {"type": "raw"},
+                            "services": {"type": "list", "elements": "str"}}, supports_check_mode=True)
     # A run creates many small objects and few reference cycles, so garbage collection only costs time.
     gc.disable()
     params = module.params
+    if params["services"]:
+        exit_with(module, lambda: {"endpoints": _current_endpoints(params["services"], params["expectations"])})
     exit_with(module, lambda: {"order": as_json(_run(from_json(params["order"]), params["phase"],
                                                      params["expectations"]))})
 
 
-def _run(order: TrialSet, phase: str | None, expectations: Mapping[str, Any] | None) -> TrialSet:
-    if phase in (TrialPhase.AFTER, TrialPhase.AGAIN):
-        return later_trials(order, phase)
-    # Only what runs before the guard is armed needs this code.
+def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None) -> TrialSet:
+    if phase != TrialPhase.BEFORE:
+        return later_trials(order, phase, partial(_substitutes, order))
+    # A phase under the guard rarely needs this code, so it loads none of it.
     from ..expectations.trials.clients import NodeClients
     from ..node_state.from_kernel import KernelState
     node = KernelState(read_only=True)
     if expectations:
         from ..expectations.trials.targets import TargetFinder
-        from .run_module import validated_run
-        from .run_objects import objects_of_run
-        objects = objects_of_run(node, *validated_run(expectations["module"], expectations["options"]))
-        order = TargetFinder(node, from_json(expectations["request"]), objects, order).completed_order()
+        order = TargetFinder(node, from_json(expectations["request"]), _objects(node, expectations),
+                             order).completed_order()
     with ExitStack() as cleanup:
-        return first_trials(order, NodeClients(node, order, cleanup).choices) if phase else order
+        return first_trials(order, NodeClients(node, order, cleanup).choices)
+
+
+def _substitutes(order: TrialSet, trials: Sequence[ExpectedTrial], cleanup: ExitStack) -> list[list[Source]]:
+    from ..expectations.trials.clients import NodeClients
+    from ..node_state.from_kernel import KernelState
+    return list(map(NodeClients(KernelState(read_only=True), order, cleanup).like_source_of, trials))
+
+
+def _objects(node: NodeState, expectations: Mapping[str, Any]) -> RunObjects:
+    from .run_module import validated_run
+    from .run_objects import objects_of_run
+    return objects_of_run(node, *validated_run(expectations["module"], expectations["options"]))
+
+
+def _current_endpoints(services: Sequence[str], expectations: Mapping[str, Any]) -> dict[str, list[str]] | None:
+    from ..expectations.layout import ClusterLayout
+    from ..node_state.from_kernel import KernelState
+    objects = _objects(KernelState(read_only=True), expectations)
+    if not objects.are_current:
+        return None
+    layout = ClusterLayout(objects.after, {})
+    return {service: layout.remaining_endpoints(service) for service in services}

@@ -69,6 +69,8 @@ class RunObjects(NamedTuple):
     #: Whether the run writes the rules of Services, and their old objects are unknown.
     lacks_old_objects: bool = False
     is_followed: bool = False
+    #: Whether a follower has them from a watch that works.
+    are_current: bool = False
 
 
 def is_within(network: str, networks: Iterable[str]) -> bool:
@@ -244,6 +246,13 @@ class ClusterLayout:
                   if str(item.get("addressType") or frontend.family).lower() == frontend.family]
         return bool(slices) and not any(backend.is_serving for item in slices
                                         for backend in _backends(item, frontend.family, 0))
+
+    def remaining_endpoints(self, service: str) -> list[str]:
+        """Return the addresses of a Service's endpoints that are not terminating, whether or not they are ready."""
+        return [address for item in self._slices.get(service, ()) if service in self.services
+                for endpoint in mappings_among(item.get("endpoints"))
+                if not value_at(endpoint, "conditions", "terminating")
+                for address in _addresses(endpoint.get("addresses"))]
 
     @cached_property
     def cluster_ips(self) -> set[str]:

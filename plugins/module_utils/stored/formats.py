@@ -63,6 +63,8 @@ ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
+#: Only the agent that has armed a guard reads it, so it is not among ``AGENT_FORMATS``.
+OLD_SETTINGS = Format("old settings of the system")
 #: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.
 LATER_CHANGES = Format("later changes")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.

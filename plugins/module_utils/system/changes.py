@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+from collections.abc import Callable
 from typing import Any
 
 from ..state_dir import read_text, write_atomically
@@ -20,8 +21,9 @@ _SELINUX_LABEL = "security.selinux"
 class SystemChanges:
     """What one run changes, or would change in check mode. Its methods raise ``StateError``."""
 
-    def __init__(self, check_mode: bool) -> None:
-        self.check_mode = check_mode
+    def __init__(self, check_mode: bool, save_old: Callable[[str, str | None], None] | None = None) -> None:
+        """``save_old``: gets each path with its content before it changes, for a rollback."""
+        self.check_mode, self._save_old = check_mode, save_old
         self.changed = False
         #: Sentences that the task shows.
         self.notes: list[str] = []
@@ -44,6 +46,11 @@ class SystemChanges:
         self.changed = True
         self._diffs.append({"prepared": f"# {change}\n"})
 
+    def before_change(self, path: str, content: str | None) -> None:
+        """Let a guard save what is about to change. ``content``: None if the file does not exist."""
+        if self._save_old and not self.check_mode:
+            self._save_old(path, content)
+
     def write_own_file(self, path: str, text: str) -> bool:
         """Write a file that belongs to root, and that all can read. Return whether it has changed."""
         before = read_text(path)
@@ -53,6 +60,7 @@ class SystemChanges:
             self.describe(f"{path} gets its owner and mode back")
         else:
             self.record(path, before or "", text)
+            self.before_change(path, before)
         if not self.check_mode:
             write_atomically(path, text.encode("utf-8", "surrogateescape"), _MODE)
             _set_owner(path, os.geteuid(), os.getegid())
@@ -67,6 +75,7 @@ class SystemChanges:
             self.write_own_file(os.path.realpath(path), text)
             return
         self.record(path, before, text)
+        self.before_change(path, before)
         if self.check_mode:
             return
         target, status, label = os.path.realpath(path), os.stat(path), None

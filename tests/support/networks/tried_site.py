@@ -50,7 +50,7 @@ def routed_pod(host, *addresses):
             "route add default via 169.254.1.1 dev eth0 onlink",
             "neigh add 169.254.1.1 lladdr ee:ee:ee:ee:ee:ee dev eth0"]))
         yield pod
-        host.ip("link", "del", link)
+        host.exec("sh", "-c", f"! ip link show {link} || ip link del {link}")
 
 
 @dataclass

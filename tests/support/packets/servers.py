@@ -50,7 +50,7 @@ class CountingServers:
             return
         data, peer = server.recvfrom(512)
         if answers:
-            server.sendto(data, peer)
+            server.sendto(answers(data) if callable(answers) else data, peer)
 
 
 def working(hosts, connections, tries=20):

@@ -85,5 +85,6 @@ def remove_guard_files(state_dir: StateDir) -> None:
         state_dir.remove_unfinished(folder)
     for name in state_dir.names(PENDING):
         state_dir.remove(PENDING, name)
+    state_dir.remove(*guard.SYSTEM)
     state_dir.remove(*guard.WRITTEN)
     state_dir.remove(*guard.SNAPSHOT)

@@ -33,7 +33,9 @@ LAST = (GUARD, "last.json")
 #: The state before the run that is armed, and the modules that have changed it since.
 SNAPSHOT = (GUARD, "snapshot.json")
 WRITTEN = (GUARD, "written.json")
-#: The same for the last confirmed run.
+#: The sysctls and files that the run has changed, with their old contents.
+SYSTEM = (GUARD, "system.json")
+#: Snapshot and modules of the last confirmed run.
 PREVIOUS_SNAPSHOT = (PREVIOUS, "snapshot.json")
 PREVIOUS_WRITTEN = (PREVIOUS, "written.json")
 

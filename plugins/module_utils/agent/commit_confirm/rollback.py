@@ -38,7 +38,7 @@ from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..followed_input import is_followed_node
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare, locked
-from . import clock, guard, history, later_changes, timer
+from . import clock, guard, history, later_changes, old_settings, timer
 from .blockers import Blockers
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
@@ -78,10 +78,13 @@ class RollbackPlan(NamedTuple):
     not_restored: Sequence[str] = ()
     #: Says what stops working.
     warnings: Sequence[str] = ()
+    #: The sysctls and files to restore. Only a run that is not confirmed has them.
+    settings: Sequence[old_settings.OldSetting] = ()
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
-        restored = [*describe_steps(self.steps), *_describe_configurations(self.configurations)]
+        restored = [*describe_steps(self.steps), *_describe_configurations(self.configurations),
+                    *_describe_settings(self.settings)]
         return restored or [f"entries of {module}" for module in self.records]
 
 
@@ -150,7 +153,21 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     recorded = [module for module in owned if module in written or module in snapshot.records]
     kept, warnings = _left_to_follower(state_dir, snapshot, modules)
     return RollbackPlan(steps, _changed_records(snapshot, recorded), _option_records(snapshot, owned),
-                        list(kept.values()), describe_successors(programs, written), warnings)
+                        list(kept.values()), describe_successors(programs, written), warnings,
+                        # kube-proxy and Felix need the same sysctls.
+                        () if programs else _old_settings(state_dir, warnings))
+
+
+def _old_settings(state_dir: StateDir, warnings: list[str]) -> list[old_settings.OldSetting]:
+    try:
+        return old_settings.read(state_dir)
+    except StateError as error:
+        warnings.append(f"the sysctls are not restored: {error}")
+        return []
+
+
+def _describe_settings(settings: Sequence[old_settings.OldSetting]) -> list[str]:
+    return ["sysctls and their files"] if settings else []
 
 
 def _left_to_follower(state_dir: StateDir, snapshot: Snapshot,
@@ -195,8 +212,10 @@ def _option_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Rec
 
 
 def _restore(plan: RollbackPlan, log: Log) -> list[str]:
-    """Restore rules and records. See ``carry_out``."""
-    restored = carry_out(plan.steps, log)
+    """Restore sysctls, rules and records. See ``carry_out``."""
+    # The old rules may lack those that make route_localnet safe.
+    old_settings.restore(plan.settings, log)
+    restored = [*carry_out(plan.steps, log), *_describe_settings(plan.settings)]
     write_records(plan.records)
     for module, records in plan.options.items():
         write_option_records(module, records)

@@ -25,7 +25,7 @@ from ...trace.model.values import network_ranges
 from ..expectation import NODES, OUTSIDE, PODS
 from ..layout import RunObjects
 from ..results import ExpectationRequest
-from .records import EntryTargets, TrialSet
+from .records import EntryTargets, ExpectedTrial, TrialSet
 from .targets import TargetFinder
 
 #: So many pods of a pool are tried until one works, because a network policy or a sidecar can stop a pod.
@@ -52,6 +52,17 @@ class NodeClients:
         choices = self._with_addresses(entry.sources, family)
         return choices or ([[]] if is_here and family in map(family_in, entry.sources) else [])
 
+    def like_source_of(self, trial: ExpectedTrial) -> list[Source]:
+        """Return the pods of a trial's entry that have the family and the pools of its source."""
+        entry = next(entry for entry in self._order.entries if entry.expectation.text == trial.entry)
+        named = NetworkAddresses(entry.sources or _EVERYWHERE)
+        return [pod for pod in self._pods if pod.address in named
+                and family_in(pod.address) == family_in(trial.source)
+                and self._pools_of(pod.address) == self._pools_of(trial.source)]
+
+    def _pools_of(self, address: str) -> tuple[bool, ...]:
+        return tuple(address in pool for pool in self._pools)
+
     def _with_addresses(self, sources: Sequence[str], family: str) -> list[list[Source]]:
         named = NetworkAddresses(sources)
         own = [[Source(address)] for address in local_addresses()
@@ -62,7 +73,7 @@ class NodeClients:
         groups = defaultdict(list)
         for pod in pods:
             if family_in(pod.address) == family:
-                groups[tuple(pod.address in pool for pool in self._pools)].append(pod)
+                groups[self._pools_of(pod.address)].append(pod)
         return [group[:_MOST_CANDIDATES] for group in groups.values()]
 
     @cached_property

@@ -22,6 +22,11 @@ MOST_ENDPOINTS = 30
 _SIGNIFICANT = 3.3
 
 
+def pod_key(address: str, namespace: int) -> str:
+    """Return what tells a pod from a later one with the same address. ``namespace``: the inode of its network."""
+    return f"{address} {namespace}"
+
+
 class TrialPhase(TextEnum):
     """When connections are opened. The values are fields of ``ExpectedTrial``."""
 
@@ -48,6 +53,19 @@ class TrialTarget(NamedTuple):
     #: Address and port with the old rules, if the run changes them.
     old_address: str = ""
     old_port: int = 0
+    #: Whether one dead endpoint must be found. Otherwise the first connection that works ends a phase.
+    needs_search: bool = True
+    #: On a followed node: the Service whose endpoints can end while the write is guarded.
+    service: str = ""
+    #: A floating IP that moves to another node. Its clients may have to wait for its route.
+    is_moving: bool = False
+    #: The same address, as its new node tries it itself after the write.
+    is_at_new_node: bool = False
+
+    @property
+    def is_searched(self) -> bool:
+        """Whether a round has enough connections to meet each endpoint."""
+        return self.needs_search and self.endpoints > 1 and not self.is_sensitive
 
     def connection(self, source: str, phase: str = TrialPhase.AFTER) -> Connection:
         """Return what the sender opens."""
@@ -68,8 +86,6 @@ class EntryTargets(NamedTuple):
     #: The addresses or networks that ``from`` names, and their Node if it is known.
     sources: Sequence[str] = ()
     source_node: str = ""
-    #: The pods behind a Service's name, on a followed node. They can end while the write is guarded.
-    pods: Sequence[str] = ()
 
 
 class Tally(NamedTuple):
@@ -83,13 +99,20 @@ class Tally(NamedTuple):
     error: str = ""
     #: Why the numbers prove nothing.
     gap: str = ""
-    #: Whether that is a fault of the sender, or the time limit.
-    is_unfinished: bool = False
+    #: Whether the gap shows that nothing is left to try: the destination or the last client has ended.
+    is_excused: bool = False
+    #: Whether a DNS server has said SERVFAIL to all queries. Before a write, that counts as its answer.
+    has_only_server_failures: bool = False
 
     @property
     def failed_share(self) -> float:
         """From 0 to 1."""
         return self.failed / max(1, self.worked + self.failed)
+
+
+#: The results after a write if nothing is left to try.
+NO_CLIENT_LEFT = Tally(gap="its source pod has ended, and the node has no other", is_excused=True)
+NO_ENDPOINT_LEFT = Tally(gap="its pods have ended", is_excused=True)
 
 
 class ExpectedTrial(NamedTuple):
@@ -100,12 +123,20 @@ class ExpectedTrial(NamedTuple):
     target: TrialTarget
     #: Empty for the address that the sender's routes select.
     source: str = ""
-    #: The inode of the pod's network namespace; 0 for the sender itself. A later pod can get the same address.
+    #: The inode of the pod's network namespace; 0 for the sender itself.
     namespace: int = 0
     has_client: bool = True
     before: Tally = Tally()
     after: Tally | None = None
     again: Tally | None = None
+    #: The ``pod_key`` of another pod that could connect before the write, and those of the pods that could not.
+    spare: str = ""
+    unfit: tuple[str, ...] = ()
+
+    @property
+    def client(self) -> str:
+        """The ``pod_key`` of the source."""
+        return pod_key(self.source, self.namespace)
 
     @property
     def has_worked(self) -> bool:
@@ -115,7 +146,9 @@ class ExpectedTrial(NamedTuple):
     @property
     def is_broken(self) -> bool:
         """Whether the write must be undone."""
-        return self.has_worked and self.after is not None and self.is_worse(self.after)
+        if self.after is None or self.target.is_moving:
+            return False
+        return self.has_worked and self.is_worse(self.after)
 
     def fails(self, tally: Tally) -> bool:
         """Return whether a dead endpoint, or worse, explains the failures. Lost packets cause far fewer."""
@@ -150,5 +183,14 @@ class TrialSet(NamedTuple):
     peers: Sequence[str] = ()
     #: Entry and label of each break that is accepted. An empty label stands for all.
     accepted: Sequence[Sequence[str]] = ()
-    #: The floating IPs that move to another node.
+    #: The floating IPs that move to another node, those that move to this one, and those whose pod is gone.
     moving: Sequence[str] = ()
+    arriving: Sequence[str] = ()
+    released: Sequence[str] = ()
+    #: The ports on which Ansible logs in.
+    login_ports: Sequence[int] = ()
+    #: The entries whose traces on this node stay as they are, and those whose receivers get another source address.
+    unchanged: Sequence[str] = ()
+    with_new_source: Sequence[str] = ()
+    #: The entries that the review has found not met.
+    unmet: Sequence[str] = ()

@@ -3,8 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Opens the connections of one trial, in the network namespace of the calling thread.
 
-A round has enough connections to meet each endpoint. A round without a failure ends the trial. Otherwise rounds follow
-for some seconds, so that neither a lost packet nor a pod that is being replaced counts as a fault.
+A trial sends as few as decide its question, because servers limit new connections. Usually that is one. If one dead
+endpoint must be found, a round has enough connections to meet each endpoint.
+
+A round without a failure ends the trial. Otherwise rounds follow for some seconds, so that neither a lost packet nor a
+pod that is being replaced counts as a fault.
 """
 
 from __future__ import annotations
@@ -18,7 +21,9 @@ from ...sender.packets import attempt
 from .records import MOST_ENDPOINTS, Tally, TrialTarget
 
 #: With eight connections for each endpoint, a round misses a dead one with a chance below 0.04 %.
-_PER_ENDPOINT, _FEWEST = 8, 3
+_PER_ENDPOINT = 8
+#: A trial that has never worked ends after so many failures. So many connections are checked for a sidecar.
+_FEWEST = 3
 #: So many connections can wait for their answers. If as many fail and none works, the round ends.
 _AT_ONCE = 12
 #: In this many seconds, the kernel sends a SYN twice.
@@ -28,40 +33,54 @@ _DATAGRAMS = 3
 _ROUNDS = 3
 #: Seconds for which a failure must last, between the starts of two rounds, and between two unanswered connections.
 _LASTING, _ROUND_INTERVAL, _PACE = 4.0, 1.0, 0.02
-_WORKING = (AttemptOutcome.ANSWERED, AttemptOutcome.SERVER_FAILURE)
+_REPLIES = (AttemptOutcome.ANSWERED, AttemptOutcome.SERVER_FAILURE)
 _ERRORS = {AttemptOutcome.NO_REPLY: "timed out", AttemptOutcome.IGNORED: "got no reply",
-           AttemptOutcome.REFUSED: "was refused"}
-_OUT_OF_TIME = Tally(gap="the time was up. Raise nodenet_commit_confirm_timeout", is_unfinished=True)
+           AttemptOutcome.REFUSED: "was refused", AttemptOutcome.SERVER_FAILURE: "got SERVFAIL"}
+_OUT_OF_TIME = Tally(gap="the time was up. Raise nodenet_commit_confirm_timeout")
 
 
-def measure(connection: Connection, target: TrialTarget, may_be_intercepted: bool, has_worked: bool,
+def measure(connection: Connection, target: TrialTarget, may_be_intercepted: bool, before: Tally,
             deadline: float) -> Tally:
-    """Return the result of all rounds. ``deadline``: a value of ``time.monotonic``. Raises ``OSError``."""
+    """Return the result of all rounds. Raises ``OSError``.
+
+    ``before``: the result before the write; empty in that phase. ``deadline``: a value of ``time.monotonic``.
+    """
     attempts: list[Attempt] = []
-    start, rounds = time.monotonic(), 0
+    start, rounds, has_worked = time.monotonic(), 0, bool(before.worked)
+    # A server that could answer is broken if it only says SERVFAIL. One that never could is at least reached.
+    needs_answer = has_worked and not before.has_only_server_failures
     while (round_start := time.monotonic()) < deadline:
-        latest = _round(connection, _size(target), may_be_intercepted, deadline)
+        size = _size(target, rounds, has_worked)
+        latest = _round(connection, size, may_be_intercepted, deadline, ends_with_answer=not target.is_searched)
         attempts += latest
         rounds += 1
         if gap := _why_undecided(attempts, has_worked):
             return Tally(gap=gap)
-        tally = _tally(attempts)
-        if not _tally(latest).failed:
-            return tally if len(latest) == _size(target) else _OUT_OF_TIME
-        is_hopeless = not (has_worked or tally.worked) and tally.failed >= _FEWEST
+        tally = _tally(attempts, needs_answer)
+        if not target.is_searched and tally.worked:
+            return tally
+        if not _failures(latest, tally, needs_answer):
+            return tally if len(latest) == size else _OUT_OF_TIME
+        can_work = has_worked or bool(tally.worked)
+        is_hopeless = not can_work and tally.failed >= _FEWEST
         if is_hopeless or (rounds >= _ROUNDS and time.monotonic() - start >= _LASTING):
             return tally._replace(keeps_failing=True)
-        time.sleep(max(0, round_start + _ROUND_INTERVAL - time.monotonic()))
+        if can_work or target.is_sensitive:
+            time.sleep(max(0, round_start + _ROUND_INTERVAL - time.monotonic()))
     return _OUT_OF_TIME
 
 
-def _size(target: TrialTarget) -> int:
-    if target.is_sensitive:
+def _size(target: TrialTarget, earlier_rounds: int, has_worked: bool) -> int:
+    """Return the most connections of a round. Without a search, only a failure leads to a second one."""
+    if target.is_sensitive or not (target.is_searched or earlier_rounds):
         return 1
-    return _PER_ENDPOINT * min(target.endpoints, MOST_ENDPOINTS) if target.endpoints > 1 else _FEWEST
+    if target.endpoints > 1:
+        return _PER_ENDPOINT * min(target.endpoints, MOST_ENDPOINTS)
+    return 1 if has_worked else _FEWEST - 1
 
 
-def _round(connection: Connection, size: int, may_be_intercepted: bool, deadline: float) -> list[Attempt]:
+def _round(connection: Connection, size: int, may_be_intercepted: bool, deadline: float,
+           ends_with_answer: bool) -> list[Attempt]:
     """Open one connection after the other, because a burst can overflow the queue of a server."""
     attempts: list[Attempt] = []
     waiting: set[Future[Attempt]] = set()
@@ -73,8 +92,9 @@ def _round(connection: Connection, size: int, may_be_intercepted: bool, deadline
             waiting.add(newest)
             done, waiting = wait(waiting, None if len(waiting) == _AT_ONCE else 0, FIRST_COMPLETED)
             attempts += (future.result() for future in done)
-            is_silent = number + 1 >= _AT_ONCE and not any(ended.outcome in _WORKING for ended in attempts)
-            if is_silent or time.monotonic() > deadline:
+            outcomes = {ended.outcome for ended in attempts}
+            is_silent = number + 1 >= _AT_ONCE and outcomes.isdisjoint(_REPLIES)
+            if is_silent or (ends_with_answer and AttemptOutcome.ANSWERED in outcomes) or time.monotonic() > deadline:
                 break
     return [*attempts, *(future.result() for future in waiting)]
 
@@ -86,7 +106,15 @@ def _why_undecided(attempts: Sequence[Attempt], has_worked: bool) -> str:
     return "the UDP port is silent" if outcomes == {AttemptOutcome.IGNORED} and not has_worked else ""
 
 
-def _tally(attempts: Sequence[Attempt]) -> Tally:
-    failed = [ended for ended in attempts if ended.outcome not in _WORKING]
+def _tally(attempts: Sequence[Attempt], needs_answer: bool) -> Tally:
+    outcomes = {ended.outcome for ended in attempts}
+    tally = Tally(has_only_server_failures=AttemptOutcome.SERVER_FAILURE in outcomes
+                  and AttemptOutcome.ANSWERED not in outcomes)
+    failed = _failures(attempts, tally, needs_answer)
     error = _ERRORS.get(failed[0].outcome, f"failed with \"{failed[0].detail}\"") if failed else ""
-    return Tally(len(attempts) - len(failed), len(failed), error=error)
+    return tally._replace(worked=len(attempts) - len(failed), failed=len(failed), error=error)
+
+
+def _failures(attempts: Sequence[Attempt], tally: Tally, needs_answer: bool) -> list[Attempt]:
+    working = _REPLIES if tally.has_only_server_failures and not needs_answer else (AttemptOutcome.ANSWERED,)
+    return [ended for ended in attempts if ended.outcome not in working]

@@ -61,29 +61,29 @@ class TargetFinder:
 
     def _entry(self, requested: RequestedEntry) -> EntryTargets:
         expectation = requested.expectation
-        entry = EntryTargets(expectation, requested.is_selected)
+        entry, is_outside = EntryTargets(expectation, requested.is_selected), expectation.source == OUTSIDE
         if reason := _why_unsendable(expectation):
             return entry._replace(gaps=[reason])
         try:
             entry = self._with_sources(entry)
-            connections = self._new.destinations(expectation, expectation.source == OUTSIDE)
+            connections = self._new.destinations(expectation, is_outside)
         except Unresolved as error:
             return entry._replace(gaps=[str(error)])
         old: list[ExpectedConnection] = []
         with suppress(Unresolved):
-            old = self._old.destinations(expectation, expectation.source == OUTSIDE)
+            old = self._old.destinations(expectation, is_outside)
         targets: list[TrialTarget] = []
         gaps = list(entry.gaps)
         for connection in self._sample(connections):
             earlier = _counterpart(connection, old)
             if gap := self._why_left_out(expectation, connection, earlier):
                 gaps.append(gap)
-            elif expectation.source == OUTSIDE:
-                targets += self._from_outside(requested, connection, earlier)
-            else:
-                targets.append(self._target(connection, earlier))
-        pods = {pod for connection in connections for pod in _receivers(connection)} if self._is_followed else ()
-        return entry._replace(targets=targets, gaps=list(dict.fromkeys(gaps)), pods=sorted(pods))
+                continue
+            target = self._target(expectation, connection, earlier)
+            targets += self._from_outside(requested, target, connection, earlier) if is_outside else [target]
+            if target.address in self._order.arriving:
+                targets.append(target._replace(is_moving=False, is_at_new_node=True, passes_here=False))
+        return entry._replace(targets=targets, gaps=list(dict.fromkeys(gaps)))
 
     def _with_sources(self, entry: EntryTargets) -> EntryTargets:
         source = entry.expectation.source
@@ -113,12 +113,12 @@ class TargetFinder:
                 return f"{address} is a link-local, loopback, multicast or metadata address"
         if any(text == expectation.text and label in ("", new.label) for text, label in self._order.accepted):
             return "its break is accepted"
-        if new.address in self._order.moving:
-            return f"the floating IP {new.address} moves, and may wait for its route or its pod"
+        if new.address in self._order.released:
+            return f"the pod of the floating IP {new.address} is gone"
         return ""
 
-    def _target(self, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:
-        is_sensitive = any(map(_has_sensitive_port, (new, old)))
+    def _target(self, expectation: Expectation, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:
+        is_sensitive = not {*_ports(new), *_ports(old)}.isdisjoint([*SENSITIVE_PORTS, *self._order.login_ports])
         owner = self._new.node_of(new.address)
         if new.frontend:
             passes_here = self._ends_here(new, old) or (owner == self._node and not new.frontend.is_local)
@@ -127,20 +127,27 @@ class TargetFinder:
             passes_here = owner == self._node or not (owner or is_sensitive)
         target = TrialTarget(new.label, new.address, new.port, new.protocol,
                              max(1, len(_receivers(new)), len(_receivers(old))), is_sensitive, bool(new.frontend),
-                             passes_here)
+                             passes_here, service=self._followed_service(expectation, new),
+                             needs_search=expectation.text not in self._order.unchanged or new.backends != old.backends,
+                             is_moving=new.address in self._order.moving)
         if (old.address, old.port) == (new.address, new.port):
             return target
         return target._replace(old_address=old.address, old_port=old.port)
+
+    def _followed_service(self, expectation: Expectation, connection: ExpectedConnection) -> str:
+        """Return the Service of a connection, if the follower can later show that its endpoints have ended."""
+        service = connection.frontend.service if connection.frontend else expectation.target.name
+        is_service = service in self._layout.services and expectation.target.kind != "Pod"
+        return service if self._is_followed and is_service else ""
 
     def _ends_here(self, *connections: ExpectedConnection) -> bool:
         return any((backend.node or self._new.node_of(backend.address)) == self._node
                    for connection in connections for backend in connection.backends if backend.is_serving)
 
-    def _from_outside(self, requested: RequestedEntry, new: ExpectedConnection,
+    def _from_outside(self, requested: RequestedEntry, target: TrialTarget, new: ExpectedConnection,
                       old: ExpectedConnection) -> Iterator[TrialTarget]:
         """Yield the targets of the controller. Only this node is known to have a new frontend after the write."""
-        target, frontend = self._target(new, old), new.frontend
-        elsewhere = target._replace(old_address="", old_port=0)
+        frontend, elsewhere = new.frontend, target._replace(old_address="", old_port=0)
         if not (frontend and frontend.kind == NODE_PORT and requested.expectation.target.name):
             if target.passes_here or not self._new.node_of(new.address):
                 yield elsewhere
@@ -182,8 +189,8 @@ def _receivers(connection: ExpectedConnection) -> list[str]:
     return [backend.address for backend in connection.backends if backend.is_serving]
 
 
-def _has_sensitive_port(connection: ExpectedConnection) -> bool:
+def _ports(connection: ExpectedConnection) -> set[int]:
     ports = {connection.port, *(backend.port for backend in connection.backends)}
     if connection.frontend:
         ports.add(connection.frontend.service_port)
-    return not SENSITIVE_PORTS.isdisjoint(ports)
+    return ports

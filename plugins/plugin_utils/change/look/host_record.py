@@ -14,12 +14,16 @@ from typing import Any, NamedTuple
 from ansible import context
 from ansible.utils.display import Display
 
+from ....module_utils.commands.prepare_node import CHANGES_MORE
+from ....module_utils.system.localnet import BEFORE_RULES
 from ....module_utils.text_enum import TextEnum
 from ...common.host_notes import HostNotes
 from ...common.report.results import error_of
 
 #: The step that finds out which modules have a last-applied configuration before the first write.
 STORED = "stored"
+#: The key of ``HostRecord.written`` with the result of the package manager.
+PACKAGES = "packages"
 _RECORDS = HostNotes("host-records")
 #: From this number of ``-v`` on, Ansible shows the arguments of a module.
 _SHOWS_ARGUMENTS = 3
@@ -52,7 +56,9 @@ class HostWrite:
     #: The hosts of its batch, and how the output calls that. Only the role chooses them this way.
     batch: list[str] = field(default_factory=list)
     title: str = ""
+    #: Whether it is the first of the batches that remain, and whether another one has followed the look before it.
     is_first: bool = False
+    is_late: bool = False
     forks: int = 1
     run_id: str = ""
     has_trials: bool = False
@@ -155,6 +161,12 @@ class HostRecord:
         if context.CLIARGS.get("step"):
             record.forget_results()
         return record
+
+    @property
+    def sets_sysctls(self) -> bool:
+        """Whether the look has found that the prerequisites change sysctls, a kernel module or their files."""
+        known = self.results.get(BEFORE_RULES)
+        return bool(known and (known.result.get("changed") or known.result.get(CHANGES_MORE)))
 
     @property
     def review(self) -> str:

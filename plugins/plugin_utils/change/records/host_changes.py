@@ -38,6 +38,8 @@ class HostChanges(NamedTuple):
     turn: int = 0
     #: What earlier runs mean for this one: a guard that is still armed, or a rollback of the same change.
     warnings: Sequence[str] = ()
+    #: For a guarded write: see ``HostRecord.sets_sysctls``.
+    sets_sysctls: bool = False
 
     @classmethod
     def of_modules(cls, host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> HostChanges:

@@ -20,6 +20,7 @@ from urllib.parse import quote
 from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
+from ..judge.expected.grades import Grade
 from ..judge.verdict import Ruling, Verdict
 from .host_changes import HostChanges
 
@@ -33,10 +34,12 @@ class VerdictNotes(NamedTuple):
 
     #: Entry and label of each break that is accepted.
     accepted_breaks: Sequence[list[str]] = ()
-    #: The floating IPs that leave a host, and need not work at once.
-    moving: Sequence[str] = ()
+    #: The floating IPs that no host keeps, because their pod is gone.
+    released: Sequence[str] = ()
     #: The old and the new hosts of each floating IP that moves between hosts.
     moves: Mapping[str, Sequence[str]] = {}
+    #: The entries that are not met.
+    unmet: Sequence[str] = ()
 
     @classmethod
     def of(cls, verdict: Verdict) -> VerdictNotes:
@@ -44,9 +47,17 @@ class VerdictNotes(NamedTuple):
         return cls([harm.broken.connections for harm in verdict.harms
                     if harm.broken and harm.ruling == Ruling.ACCEPTED],
                    [floating.address for floating in verdict.floating_ips
-                    if floating.is_released or (floating.left and floating.after)],
+                    if floating.is_released and not floating.joined],
                    {floating.address: [*floating.left, *floating.joined] for floating in verdict.floating_ips
-                    if floating.left and floating.joined})
+                    if floating.left and floating.joined},
+                   sorted({result.text for result in verdict.expectations
+                           if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}))
+
+    def joined(self, later: VerdictNotes) -> VerdictNotes:
+        """Return the notes about two verdicts of one run."""
+        breaks = [connections for connections in later.accepted_breaks if connections not in self.accepted_breaks]
+        return VerdictNotes([*self.accepted_breaks, *breaks], sorted({*self.released, *later.released}),
+                            {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}))
 
 
 @dataclass
@@ -98,9 +109,8 @@ class ReviewStore:
     locked_out: list[str] = field(default_factory=list)
     #: The batches of apply.
     batches: list[list[str]] = field(default_factory=list)
-    #: What real connections leave out: ``accepted`` and ``moving`` of a ``TrialSet``.
-    accepted_breaks: list[list[str]] = field(default_factory=list)
-    moving: list[str] = field(default_factory=list)
+    #: The ``VerdictNotes`` of all verdicts that have approved a write.
+    notes: Sequence[Any] = ()
     #: The hosts of each guarded run of the role, by its id.
     role_runs: dict[str, list[str]] = field(default_factory=dict)
 
@@ -124,12 +134,14 @@ class ReviewStore:
         finally:
             os.close(lock)
 
-    def note_exemptions(self, notes: VerdictNotes) -> None:
-        """Note the connections that may fail after a write, by its verdict."""
-        for connections in notes.accepted_breaks:
-            if connections not in self.accepted_breaks:
-                self.accepted_breaks.append(connections)
-        self.moving = sorted({*notes.moving, *self.moving})
+    @property
+    def verdict_notes(self) -> VerdictNotes:
+        """What the verdicts so far mean for the batches and their connections."""
+        return VerdictNotes(*self.notes)
+
+    def note_verdict(self, notes: VerdictNotes) -> None:
+        """Add the notes about a verdict that approves a write."""
+        self.notes = self.verdict_notes.joined(notes)
 
     def use(self, name: str) -> ReviewedUse | None:
         """Return a use; None if it has no record yet."""
@@ -195,8 +207,7 @@ def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
 def begin_review(review: str) -> None:
     """Forget what an earlier run of the same playbook has found. One command can have several."""
     with ReviewStore.locked() as store:
-        store.taken_over, store.batches, store.accepted_breaks, store.moving = [], [], [], []
-        store.locked_out = []
+        store.taken_over, store.batches, store.notes, store.locked_out = [], [], (), []
         shutil.rmtree(_folder() / review, ignore_errors=True)
 
 

@@ -12,30 +12,25 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
-from ....module_utils.commands.prepare_node import MISSING
 from ....module_utils.system.localnet import BEFORE_RULES
-from ...common.node.role_task import with_installation
-from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import task_of
 from ...common.runtime.python import NEWER_PYTHON
 from ...common.variables.settings import Options
 from ...common.variables.variable_values import check_node_values
 from ..look.clearance import stop_if_refused
+from ..look.host_record import PACKAGES
 from ..pin.window_settings import TRIES
 from ..records.host_changes import HostChanges
 from ..records.store import read_records
 from ..write import runs
-from ..write.guarded import begin_write, write_rules
+from ..write.guarded import begin_write, install_packages, write_rules
 from .rollout import enter_batch
 from .steps import RoleSteps, strategy_out_of_step
-
-#: The key of ``HostRecord.written`` with the result of the package manager.
-_PACKAGES = "packages"
 
 
 def needs_guard(role: RoleSteps, record: HostChanges) -> bool:
     """Return whether a host has something to write under a guard. Raises ``ValueError`` if it cannot get one."""
-    if not any(module.changed for module in record.modules):
+    if not (record.sets_sysctls or any(module.changed for module in record.modules)):
         return False
     obstacle = _obstacle(role)
     if any(module.plan_sha256 for module in record.modules):
@@ -77,7 +72,7 @@ def begin_role_write(role: RoleSteps) -> dict[str, Any]:
     """Return the result of ``begin_write`` for the changes that the verdict has approved."""
     enter_batch(role)
     stop_if_refused(role.host, task_of(role.action))
-    if (installed := _install_packages(role)).get("failed"):
+    if (installed := install_packages(role)).get("failed"):
         return installed
     record = read_records(role.record.review, [role.host])[role.host]
     python = max((known.result.get(NEWER_PYTHON, "") for known in role.record.results.values()), default="")
@@ -86,27 +81,12 @@ def begin_role_write(role: RoleSteps) -> dict[str, Any]:
             "changed": bool(installed.get("changed"))}
 
 
-def _install_packages(role: RoleSteps) -> dict[str, Any]:
-    """Install what the look has missed. The guard needs the commands, and a package manager can take long."""
-    if BEFORE_RULES not in role.record.steps:
-        return {}
-    options = role.steps.guesses([BEFORE_RULES]).get(BEFORE_RULES)
-    if options is None or MISSING not in (found := role.steps.result(BEFORE_RULES, options, is_check=True).result):
-        return {}
-    action = load_action(role.action, "prepare_node", "prepare_node", {}, role.variables.templar)
-    installed = role.record.written[_PACKAGES] = dict(action.install(found, options.values, role.variables.raw))
-    return installed
-
-
 def write_role_rules(role: RoleSteps) -> dict[str, Any]:
     """Return the result of ``write_rules``, without the results and diffs that the task of each step returns."""
-    record, installed = role.record, role.record.written.get(_PACKAGES)
+    installed = role.record.written.get(PACKAGES, {})
     # A later batch can begin minutes after the look. New packages can show rules that the look could not read.
-    compares_again = role.is_pinned and not record.write.is_first and not (installed and installed.get("changed"))
+    compares_again = role.is_pinned and role.record.write.is_late and not installed.get("changed")
     result = write_rules(role, role.window, _looked_plans(role) if compares_again else None)
-    if installed and BEFORE_RULES in record.written:
-        record.written[BEFORE_RULES] = with_installation(record.written[BEFORE_RULES], installed)
-        record.save()
     return {key: value for key, value in result.items() if key not in ("diff", "modules")}
 
 

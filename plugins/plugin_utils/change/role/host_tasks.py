@@ -44,7 +44,7 @@ from .guarded import needs_guard
 from .plan import cluster_note, pin_problem, pins_of_role, remove_last_review
 from .playbook_uses import later_hosts, role_uses, serial_batches
 from .result import note_play
-from .rollout import GUARDED_BY_OTHERS, plan_rollout, stop_after_lost_batch
+from .rollout import GUARDED_BY_OTHERS, own_batch, plan_rollout, stop_after_lost_batch
 from .steps import RoleSteps, strategy_out_of_step
 from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
 from .uses import RecordedUse, joined_record, review_uses
@@ -111,7 +111,7 @@ class HostReview:
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
 
     def _read_node(self, role: RoleSteps, is_judged: bool) -> bool:
-        """Return whether a module has work to do. ``is_judged``: a verdict follows, if the variables ask for one."""
+        """Return whether there is work to judge. ``is_judged``: a verdict follows, if the variables ask for one."""
         record, is_judged = self._record, is_judged and (role.needs_verdict or role.is_pinned)
         role.counts_triable = is_judged and role.is_guarded
         role.look_at_steps(role.demands(is_look=True), self._is_check, self._seeks_lockouts(role), is_judged)
@@ -121,7 +121,8 @@ class HostReview:
             GUARDED_BY_OTHERS.add(self._host)
         elif results:
             GUARDED_BY_OTHERS.discard(self._host)
-        return not record.has_looked or any(result.get("changed") or result.get("failed") for result in results)
+        has_work = any(result.get("changed") or result.get("failed") for result in results)
+        return has_work or not record.has_looked or (role.counts_triable and record.sets_sysctls)
 
     def _seeks_lockouts(self, role: RoleSteps) -> bool:
         """Without a verdict, only the host itself would refuse. Ansible may reach it through one that writes."""
@@ -162,6 +163,7 @@ class HostReview:
             if not record.error and (plan := self._plan(role)):
                 found = self._use_record(role, plan)
                 if role.is_guarded and not self._is_check:
+                    found = found._replace(sets_sysctls=record.sets_sysctls)
                     record.needs_guard = needs_guard(role, found)
         except (AnsibleError, *INPUT_ERRORS) as error:
             record.error = str(getattr(error, "message", error))
@@ -247,10 +249,8 @@ class HostReview:
                 else:
                     self._judge_writes(store, use, records)
                 statistics = statistics_of(store)
-        write = HostRecord.read(self._host).write
-        batch = {"title": write.title, "forks": write.forks, "is_first": write.is_first} if write.batch else {}
-        return {"refusal": take_refusal(self._host), "batch": batch, "has_batches": bool(use and use.has_batches),
-                **statistics}
+        return {"refusal": take_refusal(self._host), "has_batches": bool(use and use.has_batches),
+                **own_batch(self._host), **statistics}
 
     def refuse(self) -> dict[str, Any]:
         """Fail on a host whose summary has a refusal."""
@@ -264,10 +264,10 @@ class HostReview:
         notes = self._earlier_verdict(store, use, changes) or self._new_verdict(store, use, changes)
         if notes is None:
             return
-        store.note_exemptions(notes)
+        store.note_verdict(notes)
         approved = [record for record in records if not changes[record.host].error]
         if any(record.needs_guard for record in approved):
-            plan_rollout(RoleSteps(self._action, self._variables, self._record), store, use, approved, changes, notes)
+            plan_rollout(RoleSteps(self._action, self._variables, self._record), store, use, approved, changes)
         use.has_batches = any(record.write.batch for record in approved)
         for record in approved:
             record.approved = record.judged

@@ -18,14 +18,16 @@ from ...common.report.output import show_report
 from ...common.report.values import first_of
 from ...common.runtime.private_names import hide_source, task_of
 from ..look.clearance import note_refusal, stop_if_refused
-from ..look.host_record import HostRecord, HostWrite
+from ..look.host_record import GuardStage, HostRecord
 from ..records.host_changes import HostChanges
-from ..records.store import ReviewedUse, ReviewStore, VerdictNotes
+from ..records.store import ReviewedUse, ReviewStore, read_records
 from ..write import runs
 from ..write.batches import ChangeKind
 from ..write.failure import failed_outcome
 from ..write.guarded import announce_run
-from ..write.running_batch import RunningBatch, batches_of, limits_of
+from ..write.running_batch import NEXT_CANARY, RunningBatch, batches_of, limits_of
+from ..write.trials.batch import senders_of_batch
+from ..write.trials.results import lacks_evidence
 from .steps import RoleSteps
 
 #: The hosts of the running batch that are not complete. Ansible runs no task on a host that has left the play.
@@ -35,23 +37,57 @@ GUARDED_BY_OTHERS = HostNotes("guarded-by-others")
 
 
 def plan_rollout(role: RoleSteps, store: ReviewStore, use: ReviewedUse, records: Sequence[HostRecord],
-                 changes: Mapping[str, HostChanges], notes: VerdictNotes) -> None:
+                 changes: Mapping[str, HostChanges]) -> None:
     """Give each approved host that needs a guard its batch. The caller holds the lock, and saves the records."""
-    by_host = {record.host: record for record in records if record.needs_guard}
-    hosts = [host for host in map(str, role.variables.get("ansible_play_batch")) if host in by_host]
-    if not hosts or _is_blocked(use):
+    writing = [record for record in records if record.needs_guard]
+    if _is_blocked(use):
         return
+    waves = _assign_batches(role, store, use, writing, changes)
+    run_id = _run_of(store, [record.host for record in writing], role.window.guard_seconds(waves))
+    for record in writing:
+        record.write.run_id = run_id
+
+
+def _assign_batches(role: RoleSteps, store: ReviewStore, use: ReviewedUse, records: Sequence[HostRecord],
+                    changes: Mapping[str, HostChanges]) -> int:
+    """Put the batch of each host into its record. Return the most waves that a batch has."""
+    by_host = {record.host: record for record in records}
     limits = limits_of(role.window, role.variables, task_of(role.action))
-    batches = batches_of(hosts, changes, notes.moves.values(), limits, use.written_batches)
-    waves = max(RunningBatch(batch, limits.forks).waves for batch in batches)
-    run_id = _run_of(store, hosts, role.window.guard_seconds(waves))
+    if role.record.write.batch:
+        # Within the rollout, a task has the throttle of rollout.yml.
+        limits = limits._replace(forks=role.record.write.forks)
+    hosts = [host for host in map(str, role.variables.get("ansible_play_batch")) if host in by_host]
+    batches = batches_of(hosts, changes, store.verdict_notes.moves.values(), limits, use.written_batches)
     for position, batch in enumerate(batches):
-        title = f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}"
-        for host in batch:
-            by_host[host].write = HostWrite(batch, title, position == 0, limits.forks, run_id)
+        for write in (by_host[host].write for host in batch):
+            write.batch, write.forks, write.is_first = batch, limits.forks, position == 0
+            write.title = f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}"
+            write.is_late |= position > 0
     # A batch that tests no edit is no canary for the next batch of the play.
     if any(ChangeKind.of(changes[host]) == ChangeKind.EDIT for host in hosts):
         use.written_batches += len(batches)
+    return max((RunningBatch(batch, limits.forks).waves for batch in batches), default=1)
+
+
+def own_batch(host: str) -> dict[str, Any]:
+    """Return the result that tells the tasks of the rollout when a host is written."""
+    write = HostRecord.read(host).write
+    is_due = write.batch and write.stage == GuardStage.NONE
+    return {"batch": {"title": write.title, "forks": write.forks, "is_first": write.is_first} if is_due else {}}
+
+
+def _choose_next_canary(role: RoleSteps) -> None:
+    """Divide the hosts that remain again, so that the first of them is written alone."""
+    show_report([NEXT_CANARY])
+    with ReviewStore.locked() as store:
+        use = store.use(role.record.review)
+        records = [record for record in map(HostRecord.read, map(str, role.variables.get("ansible_play_batch")))
+                   if record.review == role.record.review and own_batch(record.host)["batch"]]
+        if use:
+            use.written_batches = 0
+            _assign_batches(role, store, use, records, read_records(use.name, (record.host for record in records)))
+        for record in records:
+            record.save()
 
 
 def _is_blocked(use: ReviewedUse) -> bool:
@@ -112,14 +148,18 @@ def stop_after_lost_batch(hosts: Sequence[str]) -> str:
     return reasons
 
 
-def end_batch(role: RoleSteps) -> dict[str, Any]:
+def end_batch(role: RoleSteps, is_first: bool = False) -> dict[str, Any]:
     """Fail unless each host of the last batch is confirmed. The task runs once, so that ends the play for all hosts.
 
-    If the play rescues or ignores the failure, later writes still stop.
+    If the play rescues or ignores the failure, later writes still stop. ``is_first``: the batches that follow can
+    still change. The result says in ``needs_canary`` whether they have.
     """
     task = task_of(role.action)
     if reasons := stop_after_lost_batch(role.variables.raw["ansible_play_hosts_all"]):
         hide_source(task)
         return {"failed": True, "msg": reasons}
     stop_if_refused(role.host, task)
-    return {}
+    needs_canary = is_first and lacks_evidence(senders_of_batch())
+    if needs_canary:
+        _choose_next_canary(role)
+    return {"needs_canary": needs_canary}

@@ -33,7 +33,7 @@ class ChangeKind(IntEnum):
         if record is None or not record.modules:
             return cls.EDIT
         changing = [module for module in record.modules if module.plan_sha256]
-        if any(module.review.get("changes", True) for module in changing):
+        if record.sets_sysctls or any(module.review.get("changes", True) for module in changing):
             return cls.EDIT
         if changing:
             return cls.MOVED_ENDPOINTS

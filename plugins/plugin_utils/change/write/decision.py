@@ -27,7 +27,7 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
         record = plan.record(modules.host, modules.gate, window.shown_losses(modules.host))
         verdict = judge_alone(record, modules.variables.get("ansible_play_hosts_all"))
         with ReviewStore.locked() as store:
-            store.note_exemptions(VerdictNotes.of(verdict))
+            store.note_verdict(VerdictNotes.of(verdict))
             if locks_out and verdict.refused:
                 store.locked_out.append(modules.host)
         if verdict.refused:

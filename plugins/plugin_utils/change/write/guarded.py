@@ -17,6 +17,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.commands.prepare_node import MISSING
 from ....module_utils.messages import printable
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ...common.node.agent import agent_arguments
@@ -24,10 +25,11 @@ from ...common.node.running_guards import note_guard
 from ...common.report.diff import with_explained_diff
 from ...common.report.output import show
 from ...common.report.results import UNREACHABLE, error_of
+from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import connection_of, hide_source, task_of
 from ...common.variables.settings import Options
 from ..look.connection import reconnect
-from ..look.host_record import GuardStage
+from ..look.host_record import PACKAGES, GuardStage
 from ..look.host_steps import GUARD, PERSISTENCE
 from ..look.modules import Demands, NodeModules, failure_of, task_result
 from ..look.node_plan import refused_task
@@ -36,6 +38,7 @@ from ..pin.window_settings import GUARD_TIMEOUT
 from ..records.host_changes import HostChanges
 from . import runs
 from .armed_guards import noting_guard, user_and_host
+from .batches import ChangeKind
 from .commands import rollback_command
 from .earlier_runs import marks_of
 from .failure import describe_failure
@@ -55,16 +58,29 @@ def announce_run(run_id: str, seconds: int) -> None:
          f"{seconds} seconds after its change began. To undo the whole run:\n  {rollback_command(run_id)}")
 
 
+def install_packages(modules: NodeModules) -> dict[str, Any]:
+    """Install what the look has missed, and return that result. The guard needs the commands, and this can take long.
+
+    The sysctls follow under the guard, so the first connections find the node as it was.
+    """
+    options = modules.steps.guesses([BEFORE_RULES]).get(BEFORE_RULES) if BEFORE_RULES in modules.record.steps else None
+    if options is None or MISSING not in (found := modules.steps.result(BEFORE_RULES, options, is_check=True).result):
+        return {}
+    action = load_action(modules.action, "prepare_node", "prepare_node", {}, modules.variables.templar)
+    installed = modules.record.written[PACKAGES] = dict(action.install(found, options.values, modules.variables.raw))
+    return installed
+
+
 def begin_write(modules: NodeModules, window: Window, record: HostChanges, run_id: str, folder: str) -> dict[str, Any]:
     """Try the connections of an approved host, and return what the tasks of its write need.
 
     ``folder``: where the controller notes the run.
     """
     changes = [module.name for module in record.modules if module.changed]
-    is_real = bool(changes) and not task_of(modules.action).check_mode
+    is_real = bool(changes or record.sets_sysctls) and not task_of(modules.action).check_mode
     write, batch, start = modules.record.write, RunningBatch.read(), time.monotonic()
     write.run_id, write.marks = run_id, marks_of(record.modules)
-    write.has_trials = is_real and window.tries_connections and any(module.plan_sha256 for module in record.modules)
+    write.has_trials = is_real and window.tries_connections and ChangeKind.of(record) < ChangeKind.NO_RULES
     write.has_probes = is_real and bool(window.probes or window.probe_tasks)
     modules.record.save()
     seconds = max(LEAST_SECONDS, window.guard_seconds(batch.waves) / batch.waves * _SHARE_OF_GUARD)
@@ -73,13 +89,17 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, run_i
     if is_real and window.has_guard:
         # The write plans again, as the look did, and the connections are repeated after it.
         batch.warn_if_too_slow(window, modules.record.seconds + time.monotonic() - start)
-        try:
-            runs.save_last_run(folder, run_id, modules.host)
-        except OSError as problem:
-            Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: {problem.strerror}. A rollback with "
-                              "--limit must name it in nodenet_rollback_run")
+        _note_run(folder, run_id, modules.host)
     return {"changes": changes, "probes": window.probes, "probe_tasks": window.probe_tasks,
-            "has_probes": write.has_probes, "has_trials": write.has_trials}
+            "writes": bool(changes) or is_real, "has_probes": write.has_probes, "has_trials": write.has_trials}
+
+
+def _note_run(folder: str, run_id: str, host: str) -> None:
+    try:
+        runs.save_last_run(folder, run_id, host)
+    except OSError as problem:
+        Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: {problem.strerror}. A rollback with "
+                          "--limit must name it in nodenet_rollback_run")
 
 
 def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] | None = None) -> dict[str, Any]:
@@ -110,7 +130,7 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
         write.stage = GuardStage.ARMED
     result = _task_result(modules, results, failure)
     record.forget_results()
-    record.written = {} if failure else {**result.get("modules", {}), **_of_other_steps(results)}
+    record.written.update({} if failure else {**result.get("modules", {}), **_of_other_steps(results)})
     record.save()
     if not failure:
         if window.has_guard and not is_check:
@@ -123,13 +143,13 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
 def _guarded_steps(modules: NodeModules, demands: Demands) -> dict[str, Options]:
     """Return the options of the modules, between those of the two steps that set sysctls."""
     record, options = modules.record, modules.judged_options(demands)
-    # Apply has run the first of them before it has determined the changes.
-    stages = [BEFORE_RULES, AFTER_RULES] if modules.IS_ROLE else [AFTER_RULES]
+    # In check mode, the task of the prerequisites reports them.
+    stages = [] if task_of(modules.action).check_mode else [BEFORE_RULES, AFTER_RULES]
     prepared = modules.steps.guesses([stage for stage in stages if stage in record.steps])
     if before := prepared.get(BEFORE_RULES):
         options = {BEFORE_RULES: before._replace(values={**before.values, "install": False}), **options}
     after = prepared.get(AFTER_RULES)
-    if after and after.values["route_localnet"] == "auto" and not task_of(modules.action).check_mode:
+    if after and after.values["route_localnet"] == "auto":
         options[AFTER_RULES] = after
     modules.steps.has_reached_node = False
     return options
@@ -186,7 +206,9 @@ def _changes_in(results: _Results) -> dict[str, Any]:
     changed = {step: with_explained_diff(result) if step in MODULE_ORDER else result
                for step, result in results.items() if step != GUARD and result.get("changed")}
     return {"changed": bool(changed), "changes": [step for step in changed if step in MODULE_ORDER],
-            "diff": [entry for result in changed.values() for entry in result.get("diff") or ()]}
+            # The task of the prerequisites prints their diff.
+            "diff": [entry for step, result in changed.items() if step != BEFORE_RULES
+                     for entry in result.get("diff") or ()]}
 
 
 def confirm_write(modules: NodeModules) -> dict[str, Any]:
@@ -202,7 +224,9 @@ def confirm_write(modules: NodeModules) -> dict[str, Any]:
              **modules.steps.guesses([PERSISTENCE] if PERSISTENCE in record.steps else [])}
     results: _Results = {}
     try:
-        reconnect(connection_of(modules.action))
+        # The write has closed the connection before. Each further one counts if the node limits its logins.
+        if record.write.has_probes:
+            reconnect(connection_of(modules.action))
         failure = _run_steps(modules, steps, results)
     except AnsibleError as error:
         failure = _failure_of_execution(error)

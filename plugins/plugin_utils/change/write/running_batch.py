@@ -29,6 +29,8 @@ from .trials.batch import put_senders_aside
 _RUNNING = HostNotes("running-batch")
 #: A sender gets at least so many seconds for its connections, so a wave can take as long.
 LEAST_SECONDS = 16
+NEXT_CANARY = ("The source pods of an expectation have ended during the last write, so it has shown nothing. The next "
+               "node is a canary again")
 
 
 class RunningBatch(NamedTuple):

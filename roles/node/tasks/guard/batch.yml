@@ -25,5 +25,8 @@
 - name: Stop unless the batch is confirmed
   metal.nodenet.change_step:
     step: end_batch
+    arguments:
+      is_first: "{{ node_review_ended.batch.is_first }}"
+  register: fleet_batch_ended
   run_once: true  # noqa: run-once[task]
   tags: [always]

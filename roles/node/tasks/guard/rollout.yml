@@ -12,8 +12,11 @@
   throttle: 1
   block:
     - name: Write the other batches
-      ansible.builtin.include_tasks: batch.yml
-      loop: "{{ [] if node_review_ended.batch.is_first | default(true) else [node_review_ended.batch.title] }}"
+      ansible.builtin.include_tasks:
+        file: "{{ 'next_canary.yml' if fleet_batch == 'next canary' else 'batch.yml' }}"
+      loop: >-
+        {{ [] if node_review_ended.batch.is_first | default(true) else
+           ['next canary' if fleet_batch_ended.needs_canary | default(false) else node_review_ended.batch.title] }}
       loop_control:
         loop_var: fleet_batch
       tags: [always]

@@ -10,7 +10,7 @@ import re
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from ipaddress import ip_network
 from itertools import cycle, product
@@ -20,6 +20,7 @@ from fuzz.budget import sample_size
 from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.follower import follower, write_options
+from support.harness.waiting import wait_until
 from support.networks.path_network import FAR, INTERNAL, NUMBERS, POD, VERSIONS
 from support.networks.tried_site import (
     CLUSTER_IP,
@@ -66,6 +67,25 @@ def edit(site, chance, module):
         site.services[name].endpoints = sorted({*site.services[name].endpoints} ^ {endpoint})
 
 
+def with_ending_sources(stack, site):
+    """Give two nodes one more pod, which is tried first. Return the variables that end it during their write."""
+    for number in (1, 2):
+        stack.enter_context(routed_pod(site.hosts[f"node{number}"], f"10.244.{number}.99"))
+    return {"nodenet_probes": [{"name": "end a pod", "command": ["sh", "-c", "ip link del cali99x || true"]}]}
+
+
+@contextmanager
+def connection_limit(host, port):
+    """Refuse the sixth connection of a client within 30 seconds, as ``ufw limit`` does."""
+    new = ("INPUT", "-p", "tcp", "--dport", str(port), "--syn", "-m", "recent")
+    rules = [(*new, "--set"), (*new, "--update", "--seconds", "30", "--hitcount", "6", "-j", "REJECT")]
+    for rule, family in product(rules, ("ipv4", "ipv6")):
+        host.iptables("-A", *rule, family=family)
+    yield
+    for rule, family in product(rules, ("ipv4", "ipv6")):
+        host.iptables("-D", *rule, family=family)
+
+
 @pytest.mark.parametrize("seed", range(sample_size(2, 30)))
 def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
     chance = random.Random(seed)
@@ -81,8 +101,14 @@ def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
         before, of_hosts = site.fleet.saves(), site.keep_input_of(unchanged)
         for module in chance.sample(list(site.options), 2):
             edit(site, chance, module)
-        site.set(EXPECT, of_hosts, **({"nodenet_serial": sizes} if sizes else {}))
-        run = site.run(way, f"--forks={forks}", play={"serial": [1, "100%"]} if way == "reviews" else {})
+        with ExitStack() as events:
+            variables = {"nodenet_serial": sizes} if sizes else {}
+            if kind == "routed" and chance.random() < 0.5:
+                variables.update(with_ending_sources(events, site))
+            if chance.random() < 0.5:
+                events.enter_context(connection_limit(site.hosts["pod2"], 8082))
+            site.set(EXPECT, of_hosts, **variables)
+            run = site.run(way, f"--forks={forks}", play={"serial": [1, "100%"]} if way == "reviews" else {})
         assert working(site.hosts, connections) == connections and not site.has_guards(), run.text
 
         written = site.fleet.saves()
@@ -152,17 +178,59 @@ def follow(stack, site, name):
     api = stack.enter_context(cluster_api(agent.node, folder / "pki"))
     api.replace(site.objects())
     write_options(agent, folder / "pki")
-    stack.enter_context(follower(agent)).wait_for_update()
-    return api
+    running = stack.enter_context(follower(agent))
+    running.wait_for_update()
+    return api, running
 
 
 @pytest.mark.timeout(1800)
 def test_pods_that_a_follower_replaces_undo_no_write(tmp_path):
     with ExitStack() as stack:
         site, ended = TriedSite(stack, tmp_path), threading.Event()
-        apis = [follow(stack, site, name) for name in NODES[:2]]
+        apis = [follow(stack, site, name)[0] for name in NODES[:2]]
         rollout = stack.enter_context(ThreadPoolExecutor(1)).submit(replace_pods, site, apis, ended)
         stack.callback(ended.set)
         for number in range(sample_size(1, 10)):
             write_harmlessly(site, number, EXPECT[:2])
         assert not rollout.done(), rollout.exception()
+
+
+#: The conditions of the endpoints after each event, and whether they have ended.
+EVENTS = {"nothing": ({"ready": True}, False), "unready": ({"ready": False}, False), "deleted": (None, True),
+          "terminating": ({"ready": False, "serving": False, "terminating": True}, True)}
+
+
+def publish(site, api, running, conditions):
+    """Give the endpoints of shop/inner other conditions, or delete them. Wait until the node has their rules."""
+    for item in site.services["inner"].objects("inner"):
+        if "endpoints" in item:
+            api.put({**item, "endpoints": [{**one, "conditions": conditions}
+                                           for one in item["endpoints"] if conditions]})
+    running.wait(lambda: all("shop/inner:a has no endpoints" in site.hosts["node1"].save(family)
+                             for family in ("ipv4", "ipv6")))
+
+
+@pytest.mark.parametrize("seed", range(sample_size(1, 30)))
+def test_only_a_running_follower_excuses_a_failure_and_only_for_pods_that_have_ended(tmp_path, seed):
+    chance = random.Random(seed)
+    way, event, stops = map(chance.choice, (["role", "apply"], list(EVENTS), [False, False, True]))
+    (conditions, has_ended), began, done = EVENTS[event], tmp_path / "began", tmp_path / "done"
+    with ExitStack() as stack:
+        site = TriedSite(stack, tmp_path)
+        api, running = follow(stack, site, "node1")
+        site.options["kube_nat_chains"]["masquerade_bit"] = 10
+        site.set([{"from": "pods", "to": "shop/inner"}], nodenet_probes=[{"name": "wait", "retries": 0, "command": [
+            "timeout", "90", "sh", "-c", f"touch {began}; until [ -e {done} ]; do sleep 0.1; done"]}])
+        play = stack.enter_context(ThreadPoolExecutor(1)).submit(site.run, way, "--limit", "node1")
+        wait_until(lambda: began.exists() or play.done(), "the write has begun", 180)
+        if event != "nothing":
+            publish(site, api, running, conditions)
+        if stops:
+            running.process.kill()
+            running.process.wait()
+        done.touch()
+        if event == "nothing" or (has_ended and not stops):
+            assert ("1 works" if event == "nothing" else "its pods have ended") in play.result().ok().flat
+        else:
+            play.result().failed("rolled back node1", "worked before the write")
+        assert not site.has_guards()

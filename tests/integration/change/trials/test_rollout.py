@@ -11,6 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 from support.harness.agent import Agent
+from support.harness.node import node
 from support.networks.path_network import FAR
 from support.networks.tried_site import DEAD, SPARE, TriedSite, pods, written_batches
 
@@ -66,7 +67,7 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
     run = site.run("role", "--diff", "--forks=2", *PIN).ok()
     assert written_batches(run) == [["node2"], ["node1"], ["node3"]] and executions() == [4, 5, 5]
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
-    assert run.flat.count("no systemd units are installed") == run.flat.count("not tried by node1") == 1
+    assert run.flat.count("no systemd units are installed") == after_recap(run).count("not tried by node1") == 1
     assert "changed node[1-3] kube_nat_chains 3 nodes: 3 changed 1 expectation: 1 tried" in after_recap(run)
     result = site.fleet.read("reports/result.json")
     assert f"metal.nodenet.rollback -e nodenet_rollback_run={result['run_ids'][0]}" in after_recap(run)
@@ -126,10 +127,11 @@ def test_sizes_of_the_user_are_kept_and_the_guard_grows_with_their_waves(site):
 
 @pytest.mark.slow
 def test_the_default_batches_of_apply_stay_within_the_forks(site):
-    site.set([], node_probe_expectations=False)
-    site.fleet.write("more.yml", {"nodes": {"hosts": {f"spare{number}": {} for number in range(9)}}})
-    run = site.run("apply", "--forks=1", "-i", "more.yml", "--limit=node*").ok()
-    assert written_batches(run) == [["node1"], ["node2"], ["node3"]]
+    with node() as fourth:
+        site.fleet.nodes["node4"] = fourth
+        site.set([], {"node4": {"node_name": "node3"}}, node_probe_expectations=False)
+        run = site.run("apply", "--forks=1").ok()
+    assert written_batches(run) == [["node1"], ["node2"], ["node3"], ["node4"]]
 
 
 @pytest.mark.slow
@@ -144,7 +146,8 @@ def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
         site.set([DB], {"node3": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(3)[0]}]}})
         warning = f"warning (node1, node3): the floating IP {floating} moves between hosts that serial puts into"
         if way == "role":
-            assert warning in site.run("reviews", "--check", play={"serial": [1, "100%"]}).ok().flat
+            review = site.run("reviews", "--check", play={"serial": [1, "100%"]}).ok()
+            assert warning in review.flat, review.text
         run = site.run(way, "--forks=1").ok()
         assert written_batches(run) == [["node2"], ["node1", "node3"]] and "serial puts" not in run.flat
 
@@ -152,8 +155,9 @@ def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
 @pytest.mark.slow
 def test_the_two_plays_of_0_10_0_get_a_canary_that_changes(site):
     site.services["db"].endpoints = list(FAR.values())
+    site.set([DB])
+    site.run("role", node_probe_expectations=False).ok()
     site.set([DB], dict.fromkeys(("node2", "node3"), {"kube_nat_masquerade_all": True}))
-    site.run("role", node_probe_expectations=False, kube_nat_masquerade_all=False).ok()
     site.run("reviews", "--check", play={"serial": [1, 2]}).ok()
     run = site.run("reviews", *PIN, play={"serial": [1, 2]}).ok()
     assert written_batches(run) == [["node2"], ["node3"]] and run.flat.count("1 expectation: 1 met") == 1

@@ -21,7 +21,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials import rounds
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
-    EntryTargets,
     ExpectedTrial,
     Tally,
     TrialSet,
@@ -31,7 +30,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import (
     summarise_trials,
     why_not_confirmed,
-    without_ended_pods,
 )
 from support.harness.waiting import wait_until
 from support.networks.path_network import FAR
@@ -54,11 +52,11 @@ def run_phase(site, order, phase, **arguments):
     return from_json(result["order"])
 
 
-def before(site, *entries, pools=()):
+def before(site, *entries, **order):
     path = site.fleet.write("next.json", {"kind": "List", "items": site.objects()})
     request = ExpectationRequest([RequestedEntry(read_expectation("entry", entry)) for entry in entries], ["node1"])
     options = {"cluster": str(path), "remote_src": True, "state_dir": str(site.fleet.state_dir("node1"))}
-    return run_phase(site, TrialSet(60, pools=pools), "before",
+    return run_phase(site, TrialSet(60, **order), "before",
                      expectations=request.as_argument("kube_nat_chains", options))
 
 
@@ -108,7 +106,7 @@ def test_a_sidecar_and_an_ended_or_missing_pod_prove_nothing(site):
     results = [after(site, before(site, WEB))]
     site.hosts["node1"].ip("link", "del", "cali1")
     results += [after(site, order), after(site, before(site, WEB))]
-    for (problem, summary), reason in zip(results, ("sidecar", "has ended", "no such pod"), strict=True):
+    for (problem, summary), reason in zip(results, ("sidecar", "has no other", "no such pod"), strict=True):
         assert not problem and "1 not tried" in summary and reason in summary
 
 
@@ -145,11 +143,43 @@ def test_chance_alone_breaks_no_trial(endpoints, old, new, is_broken):
     assert trial.is_broken == is_broken
 
 
-@pytest.mark.parametrize(("pods_now", "is_undone"), [({"pods to shop/web": []}, False), ({}, True),
-                                                     ({"pods to shop/web": pods(2)}, True)])
-def test_only_a_service_that_has_lost_all_pods_excuses_a_failure(pods_now, is_undone):
-    entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/web"}), pods=pods(1))
-    trial = ExpectedTrial("pods to shop/web", TrialTarget("", FAR[4], 80, "tcp", is_frontend=True), before=Tally(3),
-                          after=Tally(0, 9, True))
-    sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]), ["before", "after"])
-    assert bool(why_not_confirmed([without_ended_pods(sender, pods_now)])) == is_undone
+def test_one_endpoint_gets_one_connection_in_each_phase_and_unchanged_ones_no_search(site):
+    entries = [{**WEB, "to": "shop/inner"}, WEB]
+    order = before(site, *entries, unchanged=[read_expectation("entry", WEB).text])
+    assert "2 expectations: 2 work For TCP, only the handshake was tried" in " ".join(after(site, order)[1].split())
+    wait_until(lambda: site.servers.clients.total() == 4, "the servers have four clients", 5)
+    assert [trial.before.worked for trial in before(site, *entries).trials] == [1, 16]
+
+
+def test_the_port_of_ansible_gets_no_search(site):
+    assert [trial.before.worked for trial in before(site, WEB, login_ports=[8080]).trials] == [1]
+
+
+@pytest.mark.parametrize("is_cut", [False, True])
+@pytest.mark.parametrize("is_new", [False, True], ids=["spare", "new pod"])
+def test_another_pod_takes_the_place_of_a_source_that_has_ended(site, is_cut, is_new):
+    own = site.hosts["node1"]
+    with ExitStack() as stack:
+        if not is_new:
+            stack.enter_context(routed_pod(own, "10.244.1.5"))
+        order = before(site, WEB)
+        assert [(trial.source, bool(trial.spare)) for trial in order.trials] == [(pods(1)[0], not is_new)]
+        site.remove_pod(1)
+        site.services["web"].endpoints = pods(2)
+        site.write_unprotected()
+        if is_new:
+            stack.enter_context(routed_pod(own, "10.244.1.5"))
+        if is_cut:
+            own.iptables("-I", "FORWARD", "-j", "REJECT")
+        problem, summary = after(site, order)
+    assert ("10.244.1.5 on node1" in problem, "1 works" in summary) == (is_cut, not is_cut), (problem, summary)
+
+
+@pytest.mark.parametrize(("old", "new", "is_undone"), [(0, 2, True), (3, 2, True), (2, 2, False), (2, 0, False)])
+def test_a_dns_server_that_has_answered_and_only_says_servfail_is_broken(site, old, new, is_undone):
+    code = [old]
+    site.servers.start(site.hosts["router"], FAR[4], 53, socket.SOCK_DGRAM,
+                       answers=lambda query: query[:2] + bytes([0x81, 0x80 + code[0]]) + query[4:])
+    order = before(site, {"from": "pods", "to": f"{FAR[4]}:53/udp"})
+    code[0] = new
+    assert ("got SERVFAIL after it" in after(site, order)[0]) == is_undone

@@ -7,17 +7,29 @@ from __future__ import annotations
 
 import re
 import shutil
+import subprocess
+import sys
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
+import yaml
+from support.harness.waiting import wait_until
 from support.networks.path_network import FAR, INTERNAL
-from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite, pods, target
+from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite, pods, target, written_batches
 from support.packets.servers import working
 
 DB, WEB = {"from": "pods", "to": "shop/db"}, {"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}
 UNNAMED = {"from": "pods", "to": "outside"}
 FAILING = {"name": "health", "command": ["sh", "-c", "echo disk is full >&2; exit 3"], "retries": 0}
 ONLY_NODE1 = ("--limit", "node1")
+#: A web server that allows one client.
+ALLOWING = """import http.server, socketserver, sys
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200 if self.client_address[0] == sys.argv[2] else 403)
+        self.end_headers()
+socketserver.ThreadingTCPServer((sys.argv[1], 80), Handler).serve_forever()"""
 
 
 @pytest.fixture
@@ -146,8 +158,71 @@ def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way
                   {"from": "outside", "to": target(floating, 8080)}],
                  {"node2": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(2)[0]}]}})
         run = site.run(way, "--limit", "node1,node2", nodenet_accept="expect:far").ok()
-        assert "its break is accepted" in run.flat and "may wait for its route" in run.flat
+        assert "its break is accepted" in run.flat and "works on node2, but still needs its route" in run.flat
         assert not working(site.hosts, connections)
+
+
+@pytest.mark.slow
+def test_a_floating_ip_that_moves_to_a_dead_pod_is_undone(tmp_path):
+    with ExitStack() as stack:
+        site, floating = TriedSite(stack, tmp_path, with_calico=True), "203.0.113.7"
+        site.options["floating_ip"]["mappings"] = [{"external": floating, "internal": pods(1)[0]}]
+        site.write_unprotected()
+        site.hosts["router"].ip("route", "add", floating, "via", INTERNAL[4].format(1))
+        site.options["floating_ip"]["mappings"] = []
+        site.set([{"from": "outside", "to": target(floating, 8080)}],
+                 {"node3": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(3)[0]}]}})
+        site.run("role", "--limit", "node1,node3").failed("rolled back", f"its new node node3 to {floating}:8080")
+        assert working(site.hosts, {("router", floating, 8080)})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_the_next_node_is_a_canary_again_if_the_source_pod_has_ended(site, way):
+    site.services["db"].endpoints = list(DEAD.values())
+    ending = {"name": "end", "command": ["ip", "link", "del", "cali1"]}
+    site.set([DB], {"node1": {"nodenet_probes": [ending]}}, nodenet_serial=[1, 2])
+    run = site.run(way).failed("The next node is a canary again", "rolled back node2", "not reached node3")
+    assert written_batches(run) == [["node1"], ["node2"]]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, way):
+    with ExitStack() as stack:
+        site, file = TriedSite(stack, tmp_path, "bridge"), tmp_path / "sysctl.conf"
+        own, name = site.hosts["node1"], "/proc/sys/net/bridge/bridge-nf-call-iptables"
+        own.exec("sh", "-c", f"echo 0 >{name}")
+        # No review sees a rule of the family bridge.
+        own.exec("nft", "table bridge guard { chain in { type filter hook input priority 100; ct state new "
+                 "meta mark 7 drop; }; }")
+        own.iptables("-t", "mangle", "-A", "PREROUTING", "-m", "physdev", "--physdev-is-in", "-j", "MARK",
+                     "--set-mark", "7")
+        file.write_text("# of the operator\n")
+        site.set([{"from": "pods", "to": target(FAR[4], 5432)}], node_prerequisites=True, prerequisites_install=False,
+                 prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(file))
+        site.run(way, *ONLY_NODE1).failed("rolled back node1", "timed out after it. It works again")
+        assert (own.exec("cat", name), file.read_text()) == ("0\n", "# of the operator\n")
+
+
+@pytest.mark.slow
+def test_the_probe_of_the_runbook_asks_a_server_from_a_pod(site):
+    page = (Path(__file__).resolve().parents[4] / "docs/runbook.md").read_text()
+    [block] = [text for text in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL) if "nsenter" in text]
+    variables = yaml.safe_load(block.replace("198.51.100.10", FAR[4]))
+    with ExitStack() as stack:
+        for host, *command in ((site.hosts["router"], sys.executable, "-c", ALLOWING, FAR[4], pods(1)[0]),
+                               (site.hosts["pod1"], "bash", "-c", "exec -a shop-api sleep 600")):
+            process = stack.enter_context(subprocess.Popen(["ip", "netns", "exec", host.name, *command]))
+            stack.callback(process.kill)
+        wait_until(lambda: working(site.hosts, {("pod1", FAR[4], 80)}, 1), "the server listens", 20)
+        site.services["db"].endpoints = list(SPARE.values())
+        site.set([], **variables)
+        site.run("role", *ONLY_NODE1).ok()
+        site.hosts["node1"].iptables("-t", "nat", "-A", "POSTROUTING", "-s", pods(1)[0], "-j", "MASQUERADE")
+        site.services["db"].endpoints = list(FAR.values())
+        site.set([], **variables)
+        assert is_undone(site, "role", "rolled back node1", "403", options=ONLY_NODE1)
 
 
 def with_task(site, command):

@@ -84,9 +84,17 @@ def put_senders_aside() -> None:
         (_folder() / _OPEN).rename(_folder() / str(len(os.listdir(_folder()))))
 
 
+def all_senders() -> list[SenderTrials]:
+    """Return those of all batches, the earlier batches first."""
+    def position(path: Path) -> tuple[float, str]:
+        return float("inf") if path.parent.name == _OPEN else int(path.parent.name), path.name
+
+    return list(map(_read, sorted(_folder().glob("*/*.trials"), key=position)))
+
+
 def take_senders() -> list[SenderTrials]:
     """Return those of all batches, and forget them."""
-    senders = list(map(_read, sorted(_folder().glob("*/*.trials"))))
+    senders = all_senders()
     shutil.rmtree(_folder(), ignore_errors=True)
     return senders
 

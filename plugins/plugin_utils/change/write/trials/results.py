@@ -3,7 +3,14 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Decides from the trials whether a batch may be confirmed, and says what became of each expectation.
 
-A batch is undone if a trial is broken, or if one that has worked could not be repeated. Nothing here reads a file.
+What has worked before the write must work after it. So a batch is undone if a trial is broken, or if one that has
+worked could not be repeated, for whatever reason. There are three exceptions:
+
+- Current objects show that all endpoints of its destination are deleted or terminating.
+- Its node has no client left. Nothing has been shown then, so the next node is a canary again.
+- A floating IP that moves need only work on its new node, because its route is up to others.
+
+An accepted break gets no trial at all. Nothing here reads a file.
 """
 
 from __future__ import annotations
@@ -15,13 +22,18 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .....module_utils.expectations.expectation import Expectation
+from .....module_utils.expectations.layout import of_family
 from .....module_utils.expectations.trials.records import (
     MOST_ENDPOINTS,
+    NO_CLIENT_LEFT,
+    NO_ENDPOINT_LEFT,
     ExpectedTrial,
     Tally,
     TrialPhase,
+    TrialTarget,
 )
 from .....module_utils.messages import join_first
+from .....module_utils.sender.attempts import TCP, family_in
 from .....module_utils.text_enum import TextEnum
 from ....common.report.host_ranges import compact_hosts
 from ....common.report.values import first_of
@@ -36,6 +48,8 @@ class TriedState(TextEnum):
     PARTLY_TRIED = "tried only in part"
     BROKEN = "broken by this run"
     FAILS = "failing before and after"
+    UNMET = "not met, although a connection works"
+    NEEDS_ROUTE = "waiting for a route"
     NOT_TRIED = "not tried"
 
 
@@ -77,7 +91,7 @@ def _why_unrepeated(sender: SenderTrials, trial: ExpectedTrial) -> str:
         return ""
     if trial.after is None:
         return sender.error or "its task has not run"
-    return trial.after.gap if trial.after.is_unfinished else ""
+    return "" if trial.after.is_excused else trial.after.gap
 
 
 def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
@@ -85,26 +99,51 @@ def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
     broken = [(sender, trial) for sender, trial in _trials(senders) if trial.is_broken]
     if not broken:
         return ""
-    if failing := [_title(sender, trial) for sender, trial in broken if trial.again and trial.is_worse(trial.again)]:
-        return f"After the rollback, {first_of(failing)} still fails, so this run may not be the cause"
-    if any(not trial.again or trial.again.gap for _sender, trial in broken):
+    failing = [(sender, trial) for sender, trial in broken if trial.again and trial.is_worse(trial.again)]
+    # The new node of a floating IP may never have reached it through the old one.
+    if titles := [_title(sender, trial) for sender, trial in failing if not trial.target.is_at_new_node]:
+        return f"After the rollback, {first_of(titles)} still fails, so this run may not be the cause"
+    if failing or any(not trial.again or trial.again.gap for _sender, trial in broken):
         return "Whether the rollback has helped is unknown"
     return "It works again" if len(broken) == 1 else "They work again"
 
 
-def without_ended_pods(sender: SenderTrials, pods_now: Mapping[str, Collection[str]]) -> SenderTrials:
-    """Return a sender without the failures whose destination has left the cluster. ``pods_now``: by entry."""
-    pods_before = {entry.expectation.text: entry.pods for entry in sender.order.entries}
+def without_ended_pods(sender: SenderTrials, endpoints: Mapping[str, Collection[str]] | None) -> SenderTrials:
+    """Return a sender without the failures whose destination has left the cluster.
 
-    def has_ended(trial: ExpectedTrial) -> bool:
-        old, new = pods_before[trial.entry], pods_now.get(trial.entry)
-        if not (trial.is_broken and old) or new is None:
+    ``endpoints``: those of each Service that are neither deleted nor terminating; None if they are unknown.
+    """
+    def has_ended(target: TrialTarget) -> bool:
+        if endpoints is None or target.service not in endpoints:
             return False
-        return not new if trial.target.is_frontend else trial.target.address in {*old} - {*new}
+        remaining = endpoints[target.service]
+        if target.is_frontend:
+            return not of_family(remaining, family_in(target.address))
+        return target.address not in remaining
 
-    trials = [trial._replace(after=Tally(gap="its pods have ended")) if has_ended(trial) else trial
+    trials = [trial._replace(after=NO_ENDPOINT_LEFT) if trial.is_broken and has_ended(trial.target) else trial
               for trial in sender.order.trials]
     return sender._replace(order=sender.order._replace(trials=trials))
+
+
+def with_earlier_results(sender: SenderTrials, senders: Sequence[SenderTrials]) -> SenderTrials:
+    """Return the new node of floating IPs, whose own trials count as working before if any client has reached them."""
+    worked = {_destination(trial.target): trial.before for _sender, trial in _trials(senders)
+              if trial.target.is_moving and trial.has_worked}
+    trials = [trial._replace(before=worked.get(_destination(trial.target), trial.before))
+              if trial.target.is_at_new_node else trial for trial in sender.order.trials]
+    return sender._replace(order=sender.order._replace(trials=trials))
+
+
+def _destination(target: TrialTarget) -> tuple[str, int, str]:
+    return target.address, target.port, target.protocol
+
+
+def lacks_evidence(senders: Sequence[SenderTrials]) -> bool:
+    """Return whether a batch has shown nothing about an entry, because its source pods have ended."""
+    trials = [trial for sender, trial in _trials(senders) if sender.kind == SenderKind.WRITER and trial.has_worked]
+    shown = {trial.entry for trial in trials if trial.after and trial.after.worked}
+    return any(trial.after == NO_CLIENT_LEFT and trial.entry not in shown for trial in trials)
 
 
 @dataclass
@@ -115,24 +154,38 @@ class _EntrySummary:
     #: The senders by reason.
     gaps: dict[str, set[str]] = field(default_factory=lambda: defaultdict(set))
     failures: list[str] = field(default_factory=list)
+    #: For a floating IP that moves: the nodes on which it works, and the last failure of each client.
+    new_nodes: list[str] = field(default_factory=list)
+    unrouted: dict[str, str] = field(default_factory=dict)
+    is_unmet: bool = False
 
     def add(self, sender: SenderTrials, trial: ExpectedTrial) -> None:
         """Count a trial. A witness may not have its rules yet, so only what has worked there counts."""
         after = trial.after or Tally(gap=trial.before.gap or "the run has stopped")
         if sender.kind == SenderKind.WITNESS and not (trial.has_worked and (trial.after or sender.error)):
             return
+        title = _title(sender, trial)
         if after.gap:
             self.gaps[after.gap].add(sender.name)
         elif trial.is_broken:
             self.states.add(TriedState.BROKEN)
+        elif trial.fails(after) and trial.target.is_moving:
+            self.unrouted[title] = f"{title} {_failure(after)}"
         elif trial.fails(after):
             self.states.add(TriedState.FAILS)
             earlier = f"is unknown before it: {trial.before.gap}" if trial.before.gap else "failed before it, too"
-            self.failures.append(f"{_title(sender, trial)} {_failure(after)} after the write, and {earlier}")
+            self.failures.append(f"{title} {_failure(after)} after the write, and {earlier}")
         else:
-            self.states.add(TriedState.WORKS)
-            if trial.target.endpoints > (1 if trial.target.is_sensitive else MOST_ENDPOINTS):
-                self.gaps["too few connections are allowed to meet each endpoint"].add(sender.name)
+            self.unrouted.pop(title, None)
+            self._add_working(sender, trial.target)
+
+    def _add_working(self, sender: SenderTrials, target: TrialTarget) -> None:
+        if target.is_at_new_node:
+            self.new_nodes.append(sender.name)
+            return
+        self.states.add(TriedState.WORKS)
+        if target.needs_search and target.endpoints > (1 if target.is_sensitive else MOST_ENDPOINTS):
+            self.gaps["too few connections are allowed to meet each endpoint"].add(sender.name)
 
     @property
     def state(self) -> TriedState:
@@ -140,8 +193,12 @@ class _EntrySummary:
         for state in (TriedState.BROKEN, TriedState.FAILS):
             if state in self.states:
                 return state
+        if self.unrouted:
+            return TriedState.NEEDS_ROUTE if self.new_nodes else TriedState.FAILS
         if not self.states:
-            return TriedState.NOT_TRIED
+            return TriedState.PARTLY_TRIED if self.new_nodes else TriedState.NOT_TRIED
+        if self.is_unmet:
+            return TriedState.UNMET
         return TriedState.PARTLY_TRIED if self.gaps else TriedState.WORKS
 
     def notes(self, expectation: Expectation, writers: set[str]) -> Iterator[str]:
@@ -149,13 +206,24 @@ class _EntrySummary:
         text = expectation.text
         if self.failures:
             yield f"warning: {join_first(list(dict.fromkeys(self.failures)), 2, '; ')} ({text})"
+        if self.unrouted:
+            yield self._about_route(text)
+        if self.state == TriedState.UNMET:
+            yield f"not met: {text}: the review says why. A connection that works does not show who answers"
         for gap, names in self.gaps.items():
             where = "" if names == writers and not self.states else f" by {compact_hosts(sorted(names))}"
             yield f"not tried{where}: {text}: {gap}"
-        if not (self.states or self.gaps):
+        if not (self.states or self.gaps or self.unrouted):
             yield f"not tried: {text}: no client in this run sends it through a changed node"
         if self.states and (expectation.reaches or expectation.masqueraded is not None):
             yield f"only traced: {text}: a client cannot see its new source address, or who answers"
+
+    def _about_route(self, text: str) -> str:
+        failures = first_of(self.unrouted.values(), "; ")
+        if not self.new_nodes:
+            return f"warning: {failures}, and no new node of the floating IP has reached its pod ({text})"
+        return (f"warning: the floating IP works on {compact_hosts(sorted({*self.new_nodes}))}, but still needs its "
+                f"route: {failures} ({text})")
 
 
 def summarise_trials(senders: Sequence[SenderTrials]) -> list[str]:
@@ -169,7 +237,18 @@ def summarise_trials(senders: Sequence[SenderTrials]) -> list[str]:
     if not expectations:
         return ["No connection was tried, because node_expect has no entries"] if senders else []
     return [f"{counted_as(len(expectations), 'expectation', 'expectations')}: {re.sub('^1 work', '1 works', states)}",
-            *(f"  {line}" for line in notes)]
+            *(f"  {line}" for line in (*notes, *_about_handshakes(senders)))]
+
+
+def _about_handshakes(senders: Sequence[SenderTrials]) -> Iterator[str]:
+    working = {trial.entry for _sender, trial in _trials(senders)
+               if trial.target.protocol == TCP and trial.after and trial.after.worked}
+    with_new_source = sorted(working.intersection(text for sender in senders for text in sender.order.with_new_source))
+    if with_new_source:
+        yield ("For TCP, only the handshake was tried. This run changes the address that the server sees, so an "
+               f"application can still refuse it: {first_of(with_new_source, '; ')}")
+    elif working:
+        yield "For TCP, only the handshake was tried"
 
 
 def trial_data(senders: Sequence[SenderTrials]) -> list[dict[str, Any]]:
@@ -189,6 +268,8 @@ def _tally_data(tally: Tally | None) -> dict[str, Any] | None:
 def _by_entry(senders: Sequence[SenderTrials]) -> dict[str, _EntrySummary]:
     summaries: dict[str, _EntrySummary] = defaultdict(_EntrySummary)
     for sender in senders:
+        for text in sender.order.unmet:
+            summaries[text].is_unmet = True
         for entry in sender.order.entries:
             for gap in entry.gaps if sender.phases else [sender.error or "its task has not run"]:
                 summaries[entry.expectation.text].gaps[gap].add(sender.name)
@@ -202,7 +283,7 @@ def _trials(senders: Sequence[SenderTrials]) -> Iterator[tuple[SenderTrials, Exp
 
 
 def _title(sender: SenderTrials, trial: ExpectedTrial) -> str:
-    client = sender.name
+    client = f"its new node {sender.name}" if trial.target.is_at_new_node else sender.name
     if trial.namespace:
         client = f"{sender.pod_names.get(trial.source, f'the pod {trial.source}')} on {sender.name}"
     name = next(entry.expectation.target.name for entry in sender.order.entries

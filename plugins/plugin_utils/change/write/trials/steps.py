@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -18,11 +18,12 @@ from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.results import as_json, from_json
 from .....module_utils.expectations.trials.records import (
     EntryTargets,
+    ExpectedTrial,
     TrialPhase,
     TrialSet,
 )
 from .....module_utils.expectations.trials.sending import first_trials, later_trials
-from .....module_utils.felix.address_names import POOLS
+from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
 from ....common.cluster.host_nodes import node_candidates
 from ....common.cluster.known_pods import noted_client_names
@@ -44,8 +45,9 @@ from ...look.play_entries import entries_of_host
 from ...pin.window import Window
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
-from .batch import SenderKind, SenderTrials, path_of, read_sender, senders_of_batch
-from .results import failed_writers, why_not_confirmed, why_not_writable, without_ended_pods
+from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch
+from .results import failed_writers, why_not_confirmed, why_not_writable, with_earlier_results, without_ended_pods
+from .traced import entries_with_new_source, unchanged_entries
 from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
 
 
@@ -54,16 +56,29 @@ def try_before(modules: NodeModules, window: Window, record: HostChanges, second
 
     ``seconds``: the time limit of each phase.
     """
-    sent, store = {name: with_cached_cluster(options) for name, options in record.sent.items()}, ReviewStore.read()
+    sent = {name: with_cached_cluster(options) for name, options in record.sent.items()}
+    notes, paths, outlook = ReviewStore.read().verdict_notes, record.joint.paths, record.joint.outlook
     detect_local = sent.get(KUBE_PROXY, {}).get("detect_local")
+    held = outlook.after.get(FLOATING_IPS, {}) if outlook else {}
     order = TrialSet(seconds, pools=_pools(record), pod_networks=valid_networks(value_at(detect_local, "cidrs")),
-                     accepted=store.accepted_breaks, moving=store.moving)
+                     accepted=notes.accepted_breaks, moving=list(notes.moves), released=notes.released,
+                     arriving=[address for address in notes.moves if address in held], unmet=notes.unmet,
+                     login_ports=_login_ports(modules), unchanged=unchanged_entries(paths),
+                     with_new_source=entries_with_new_source(paths))
     sender = SenderTrials(SenderKind.WRITER, str(modules.host), order,
                           request=plain(modules.expectation_request(sent) or {}),
                           is_only_probe=window.is_strict and not (window.probes or window.probe_tasks))
     sender = _run_phase(modules.action, modules.variables, sender, TrialPhase.BEFORE)
     sender.save()
     return sender.error
+
+
+def _login_ports(modules: NodeModules) -> list[int]:
+    if not modules.traces_paths:
+        return []
+    own = server_of(modules.action, modules.variables)
+    others = _hosts_of_play(modules.action, modules.variables)
+    return sorted({*([own["port"]] if own else []), *(other.port for other in others if other.port)})
 
 
 def _pools(record: HostChanges) -> list[str]:
@@ -93,22 +108,26 @@ def choose_senders(action: Any, variables: Variables) -> list[str]:
 
 def _other_hosts(action: Any, variables: Variables, writers: Collection[str]) -> list[OtherHost]:
     remaining = {*variables.get("ansible_play_hosts")} - {*writers}
-    if not remaining:
+    return [other for other in _hosts_of_play(action, variables) if other.host in remaining]
+
+
+def _hosts_of_play(action: Any, variables: Variables) -> list[OtherHost]:
+    """To evaluate the variables of all hosts is slow, so only the first batch of a play does it."""
+    if len(variables.raw["ansible_play_hosts_all"]) < 2:
         return []
-    # To evaluate the variables of all hosts is slow, so only the first batch of a play does it.
-    hosts = once_per_run(C.DEFAULT_LOCAL_TMP, f"witnesses {play_id(task_of(action).get_play())}", (),
-                         lambda _path: [OtherHost(*plain(host)) for host in _hosts_of_play(action, variables)])
-    return [other for other in hosts if other.host in remaining]
+    return once_per_run(C.DEFAULT_LOCAL_TMP, f"witnesses {play_id(task_of(action).get_play())}", (),
+                        lambda _path: [OtherHost(*plain(host)) for host in _read_hosts(action, variables)])
 
 
-def _hosts_of_play(action: Any, variables: Variables) -> Iterator[OtherHost]:
+def _read_hosts(action: Any, variables: Variables) -> Iterator[OtherHost]:
     groups = variables.raw.get("groups", {})
     for host, of_host in variables_by_host(variables):
         # The tasks of that host report its invalid variables.
-        with suppress(AnsibleError, ValueError, ClusterFileError):
+        with suppress(AnsibleError, ValueError, TypeError, ClusterFileError):
             names = _node_names(action, of_host)
-            yield OtherHost(host, names, [entry.text for entry in entries_of_host(of_host)
-                                          if requested_entry(entry, names, groups).is_selected])
+            entries = [entry.text for entry in entries_of_host(of_host)
+                       if requested_entry(entry, names, groups).is_selected]
+            yield OtherHost(host, names, entries, int(evaluate(of_host.templar, of_host.raw.get("ansible_port")) or 0))
 
 
 def _node_names(action: Any, of_host: Variables) -> list[str]:
@@ -129,6 +148,8 @@ def try_connections(action: Any, variables: Variables, host: str, phase: str) ->
         return ""
     if phase == TrialPhase.AFTER and sender.kind != SenderKind.WRITER and (sender.error or _is_lost()):
         return ""
+    if phase == TrialPhase.AFTER and sender.order.arriving:
+        sender = with_earlier_results(sender, all_senders())
     sender = _run_phase(action, variables, sender, phase)
     sender.save()
     return sender.error
@@ -137,28 +158,27 @@ def try_connections(action: Any, variables: Variables, host: str, phase: str) ->
 def _is_lost() -> bool:
     """Return whether the batch is certain to be undone. Further trials would only prolong the outage."""
     senders = senders_of_batch()
-    is_broken = any(trial.is_broken for sender in senders for trial in sender.order.trials)
-    return bool(failed_writers(senders)) or (is_broken and not _has_changing_pods(senders))
-
-
-def _has_changing_pods(senders: Sequence[SenderTrials]) -> bool:
-    return any(entry.pods for sender in senders for entry in sender.order.entries)
+    is_certain = any(trial.is_broken and not trial.target.service
+                     for sender in senders for trial in sender.order.trials)
+    return bool(failed_writers(senders)) or is_certain
 
 
 def _run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: str) -> SenderTrials:
     is_first = phase == TrialPhase.BEFORE
     if sender.kind == SenderKind.CONTROLLER:
-        order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase)
+        order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase, _no_pods)
     elif not (sender.request if is_first else any(trial.has_client for trial in sender.order.trials)):
         # The node has nothing to send.
         order = sender.order
     else:
         request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
         try:
-            order = _on_node(action, variables, sender.order, phase, request)
+            result = _on_node(action, variables, order=as_json(sender.order), phase=plain(phase),
+                              expectations=request or None)
+            order = TrialSet(*from_json(plain(result["order"])))
         except AnsibleError as error:
             return sender._replace(error=plain(error.message))
-    if is_first and (sha256 := value_at(sender.request, "options", "cluster_sha256")):
+    if sha256 := value_at(sender.request, "options", "cluster_sha256"):
         names = noted_client_names(sha256)
         sender = sender._replace(pod_names={trial.source: names[trial.source] for trial in order.trials
                                             if trial.source in names})
@@ -169,10 +189,12 @@ def _controller(_entry: EntryTargets, _family: str) -> list[list[Source]]:
     return [[Source("")]]
 
 
-def _on_node(action: Any, variables: Variables, order: TrialSet, phase: str,
-             request: Mapping[str, Any] | None) -> TrialSet:
+def _no_pods(trials: Sequence[ExpectedTrial], _cleanup: object) -> list[list[Source]]:
+    return [[] for _trial in trials]
+
+
+def _on_node(action: Any, variables: Variables, **arguments: Any) -> dict[str, Any]:
     """Return the result of ``commands/trials.py``. Raises ``AnsibleError``."""
-    arguments = {"order": as_json(order), "phase": plain(phase), "expectations": request or None}
     try:
         result = run_on_node(action, "metal.nodenet.trials", arguments, variables.raw)
     except AnsibleConnectionFailure as error:
@@ -181,7 +203,7 @@ def _on_node(action: Any, variables: Variables, order: TrialSet, phase: str,
         remove_sent_files(action)
     if result.get("failed"):
         raise AnsibleError(error_of(result))
-    return TrialSet(*from_json(plain(result["order"])))
+    return result
 
 
 def problem_before_write() -> str:
@@ -193,14 +215,15 @@ def problem_after_write(action: Any, variables: Variables) -> str:
     """Return why no host of the batch may be confirmed; empty if all may."""
     def decide() -> str:
         senders = senders_of_batch()
-        if why_not_confirmed(senders) and _has_changing_pods(senders):
-            own = read_sender(str(variables.raw["inventory_hostname"]))
-            # Without the follower's present objects, each failure counts.
+        services = sorted({trial.target.service for sender in senders for trial in sender.order.trials
+                           if trial.is_broken and trial.target.service})
+        if services:
+            request, endpoints = read_sender(str(variables.raw["inventory_hostname"])).request, None
+            # If the follower cannot say what the cluster has now, each failure counts.
             with suppress(AnsibleError):
-                now = _on_node(action, variables, own.order, "", own.request) if _has_changing_pods([own]) else None
-                pods = {entry.expectation.text: entry.pods for entry in now.entries} if now else {}
-                for sender in senders:
-                    without_ended_pods(sender, pods).save()
+                endpoints = plain(_on_node(action, variables, services=services, expectations=request)["endpoints"])
+            for sender in senders:
+                without_ended_pods(sender, endpoints).save()
         return why_not_confirmed(senders_of_batch())
 
     return _once_for_batch("confirm", decide)

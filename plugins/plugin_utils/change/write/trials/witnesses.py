@@ -28,11 +28,14 @@ class OtherHost(NamedTuple):
     names: Collection[str]
     #: The texts of its entries, without those whose key ``via`` leaves it out.
     entries: Collection[str]
+    #: Its ``ansible_port``; 0 if that is not set.
+    port: int = 0
 
 
 def order_of_controller(writers: Sequence[TrialSet]) -> TrialSet:
     """Return the entries with ``from: outside``. ``writers``: the orders of the batch's hosts."""
-    entries = [entry for order in writers for entry in order.entries if entry.expectation.source == OUTSIDE]
+    entries = [entry._replace(targets=[target for target in entry.targets if not target.is_at_new_node])
+               for order in writers for entry in order.entries if entry.expectation.source == OUTSIDE]
     return TrialSet(min(order.seconds for order in writers), _joined(entries))
 
 
@@ -76,7 +79,8 @@ def _joined(entries: Iterable[EntryTargets]) -> list[EntryTargets]:
         first.setdefault(entry.expectation, entry)
         for target in entry.targets:
             key = target.address, target.port, target.protocol
-            if target.old_address or key not in targets[entry.expectation]:
-                targets[entry.expectation][key] = target
+            known = targets[entry.expectation].get(key, target)
+            targets[entry.expectation][key] = (target if target.old_address else known)._replace(
+                needs_search=known.needs_search or target.needs_search)
     return [first[expectation]._replace(is_own=True, gaps=(), targets=list(own.values()))
             for expectation, own in targets.items()]

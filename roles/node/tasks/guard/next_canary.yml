@@ -1,0 +1,11 @@
+---
+# The first batch has shown nothing, so its last task has divided the other hosts again.
+- name: Look up the new batch
+  metal.nodenet.change_step:
+    step: own_batch
+  register: node_review_ended
+  tags: [always]
+
+- name: Write the new batches
+  ansible.builtin.include_tasks: rollout.yml
+  tags: [always]
