@@ -67,7 +67,7 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
     run = site.run("role", "--diff", "--forks=2", *PIN).ok()
     assert written_batches(run) == [["node2"], ["node1"], ["node3"]] and executions() == [4, 5, 5]
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
-    assert run.flat.count("no systemd units are installed") == after_recap(run).count("not tried by node1") == 1
+    assert run.flat.count("no systemd units are installed") == after_recap(run).count("no such pod with IPv4") == 1
     assert "changed node[1-3] kube_nat_chains 3 nodes: 3 changed 1 expectation: 1 tried" in after_recap(run)
     result = site.fleet.read("reports/result.json")
     assert f"metal.nodenet.rollback -e nodenet_rollback_run={result['run_ids'][0]}" in after_recap(run)
@@ -144,7 +144,7 @@ def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
         site.options["floating_ip"]["mappings"] = []
         site.services["db"].endpoints = list(SPARE.values())
         site.set([DB], {"node3": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(3)[0]}]}})
-        warning = f"warning (node1, node3): the floating IP {floating} moves between hosts that serial puts into"
+        warning = f"warning (node[1,3]): the floating IP {floating} moves between hosts that serial puts into"
         if way == "role":
             review = site.run("reviews", "--check", play={"serial": [1, "100%"]}).ok()
             assert warning in review.flat, review.text

@@ -194,8 +194,7 @@ def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, w
         own, name = site.hosts["node1"], "/proc/sys/net/bridge/bridge-nf-call-iptables"
         own.exec("sh", "-c", f"echo 0 >{name}")
         # No review sees a rule of the family bridge.
-        own.exec("nft", "table bridge guard { chain in { type filter hook input priority 100; ct state new "
-                 "meta mark 7 drop; }; }")
+        own.exec("nft", "table bridge guard { chain in { type filter hook input priority 100; meta mark 7 drop; }; }")
         own.iptables("-t", "mangle", "-A", "PREROUTING", "-m", "physdev", "--physdev-is-in", "-j", "MARK",
                      "--set-mark", "7")
         file.write_text("# of the operator\n")
