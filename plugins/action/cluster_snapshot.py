@@ -32,7 +32,6 @@ from ..plugin_utils.common.arguments import documented_arguments, validated_argu
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.export_versions import note_versions
 from ..plugin_utils.common.cluster.file import no_garbage_collection
-from ..plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
 from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
 from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
@@ -114,7 +113,6 @@ class ActionModule(ActionBase):
         snapshot = folder.write(data, pods)
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
-            note_pod_addresses(snapshot.sha256, unselected)
         if not self._task.check_mode and not options["audit"]:
             folder.accept(services, snapshot.sha256)
         changes = audit.record_changes(snapshot) if audit else ""

@@ -50,6 +50,12 @@ options:
       - The nodes and addresses of the pods that O(mappings) names.
       - The module's action plugin sets this option. Do not set it in a task.
     type: dict
+  pod_addresses:
+    description:
+      - The addresses of the pods in O(cluster).
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: list
+    elements: str
   objects:
     description:
       - WorkloadEndpoint objects, or Pod objects with the annotation C(cni.projectcalico.org/floatingIPs). Objects of

@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ..cluster.input import ClusterFile, cluster_objects, read_input
+from ..cluster.input import ClusterFile, cluster_objects, node_name_of, read_input
 from ..cluster.kinds import markers, names_of_pods
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
@@ -82,6 +82,19 @@ def may_be_followed(task: ModuleOptions) -> bool:
         return False
     has_cluster = task.state == "present" and bool(task.cluster) and task.exclusive and not task.saves
     return has_cluster and not task.is_audit and is_followed_node(StateDir(task.state_dir))
+
+
+def unfollowed_names(task: ModuleOptions, detected: ModuleOptions, followed: FollowedInput,
+                     state_dir: StateDir) -> list[str]:
+    """Return a warning if the follower of this node will not move the floating IPs that name their pods."""
+    has_names = may_be_followed(task) and names_of_pods(getattr(task, "mappings", None))
+    is_current = followed.objects is not None and not followed.warning
+    if not has_names or is_current or not getattr(detected, "enabled", True):
+        return []
+    # Few runs need an HTTP client.
+    from .follow.pod_rights import NEEDS_PODS, rights_warning
+    warning = "" if NEEDS_PODS in followed.warning else rights_warning(state_dir, node_name_of(detected.node_name))
+    return [warning] if warning else []
 
 
 def wait_for_follower(state_dir: StateDir, module: str, may_write: bool) -> None:

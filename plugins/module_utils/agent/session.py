@@ -40,6 +40,7 @@ from .followed_input import (
     is_followed_node,
     may_be_followed,
     stored_cluster,
+    unfollowed_names,
     wait_for_follower,
     with_stored_cluster,
 )
@@ -102,6 +103,7 @@ class _Session:
         if self._followed_objects is not None:
             task = with_stored_cluster(task, self._stored, state_dir)
         detection = detect_options(module, task, context, earlier, self._followed_objects)
+        context.warnings += unfollowed_names(task, detection.params, followed, state_dir)
         self._task, self._earlier = task, earlier
         self._module, self._detection, self._state_dir = module, detection, state_dir
         self._context = context.with_options(detection.run_options)

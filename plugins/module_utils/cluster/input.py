@@ -53,6 +53,9 @@ def with_one_file(params: dict[str, Any]) -> dict[str, Any]:
         # Ansible splits a text at commas, which can also be part of one path.
         paths = [",".join(paths)]
     if len(paths) > 1 or os.path.isdir(paths[0]):
+        if params.get("state") in ("absent", "gathered") and params.get("exclusive") is not False:
+            # These states read no objects, so the controller has sent none.
+            return {**params, "cluster": None}
         raise ClusterFileError("cluster: with remote_src, this must be one file. Combine several JSON files with cat, "
                                "or let the controller read them")
     return {**params, "cluster": paths[0]}

@@ -51,6 +51,8 @@ class WatchOptions(NamedTuple):
     warn: Callable[[str], None] | None = None
     #: Called if the server does not know the kind. Returns True if that is no failure.
     accept_unserved: Callable[[], bool] | None = None
+    #: What to do if the server forbids the resource.
+    advice_if_forbidden: str = ""
 
 
 class Receiver(Protocol):
@@ -154,7 +156,10 @@ class Watcher:
             return random.uniform(0, _FIRST_DELAY)
         accept = self._options.accept_unserved
         is_accepted = isinstance(error, ApiError) and error.status == 404 and accept is not None and accept()
-        self._receiver.failed("" if is_accepted else str(error) or type(error).__name__)
+        message = str(error) or type(error).__name__
+        if isinstance(error, ApiError) and error.status == 403 and self._options.advice_if_forbidden:
+            message += f". {self._options.advice_if_forbidden}"
+        self._receiver.failed("" if is_accepted else message)
         if isinstance(error, ListRefused):
             return max(error.retry_after, _FIRST_DELAY)
         wait, self._delay = self._delay * random.uniform(1, 2), min(self._delay * 2, self._options.last_delay)

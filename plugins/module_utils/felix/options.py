@@ -231,6 +231,8 @@ class FloatingIPOptions(NatOptions):
         required_one_of=[["internal", "endpoint"]])
     #: What the controller has looked up; see ``floating_ips/pod_directory.py``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
+    #: The addresses of all exported pods that can be on this node.
+    pod_addresses: Sequence[str] | None = option("list", elements="str")
     objects: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     allow_empty: bool = option("bool", False)
     #: False leaves only the floating IPs of OpenStack.

@@ -104,7 +104,8 @@ class ModuleOptions(RunOptions):
     @classmethod
     def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
         """Convert validated parameters. Those of audits, previews and stored files lack some of the controller."""
-        return super().from_params({"cluster_versions": None, "named_pods": None, **params}, check_mode)
+        return super().from_params({"cluster_versions": None, "named_pods": None, "pod_addresses": None, **params},
+                                   check_mode)
 
     @classmethod
     def inline_inputs(cls) -> list[str]:

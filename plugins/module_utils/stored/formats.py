@@ -109,7 +109,10 @@ UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
 POD_NAMES = Format("pod names")
-POD_DIRECTORY = Format("pods of a snapshot")
+#: Version 2 has the node of each address, the names of Nodes, the Pods without an own address, and the owners.
+POD_DIRECTORY = Format("pods of a snapshot", [lambda old: {
+    **old, "nodes": {address: pod[0] for pod in old["pods"].values() for address in pod[1].values()},
+    "node_names": dict.fromkeys(old["other_addresses"], ""), "other_pods": {}, "owners": {}}])
 SNAPSHOT_VERSIONS = Format("versions of a snapshot")
 
 #: The version of each format that the node agent reads.

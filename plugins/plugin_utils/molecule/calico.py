@@ -171,10 +171,10 @@ class CalicoChecks:
 
     def _why_no_pod_has(self, address: str) -> str:
         """Return how the export shows that no pod has an address; empty if it does not."""
-        known = self._export.pods.addresses
+        known = self._export.pods
         if address in known.nodes:
             return ""
-        if known.are_all:
+        if known.has_all:
             return "no Pod of the export has that address"
         pools = [pool for pool in self.pools() if family(pool) == family(address)]
         of_nodes = [cidr for item in self._export.kinds["Node"] for cidr in value(item, "spec", "podCIDRs") or ()]

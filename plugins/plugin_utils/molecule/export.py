@@ -16,8 +16,8 @@ from itertools import chain, zip_longest
 from typing import Any, TypeVar
 
 from ...module_utils.expectations.layout import ClusterLayout
+from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ..change.look.exported_pods import ExportedPods
-from ..common.cluster.known_pods import KnownPods
 from ..common.cluster.pod_names import pod_names
 
 Item = dict[str, Any]
@@ -77,9 +77,9 @@ class Export:
         for item in items:
             self.kinds[value(item, "kind")].append(item)
         all_items = list(chain.from_iterable(self.kinds.values()))
-        self.pods = KnownPods(all_items)
-        self.layout = ClusterLayout(all_items, self.pods.addresses.nodes)
-        self.placed_pods = ExportedPods.of(self.layout, self.pods.addresses, pod_names(all_items))
+        self.pods = PodDirectory.of(all_items)
+        self.layout = ClusterLayout(all_items, self.pods.nodes)
+        self.placed_pods = ExportedPods.of(self.layout, self.pods, pod_names(all_items))
         self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)
         for item in self.kinds["EndpointSlice"]:
             service = value(item, "metadata", "labels", "kubernetes.io/service-name")

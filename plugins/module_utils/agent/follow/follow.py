@@ -47,6 +47,7 @@ from .resources import (
     SERVICE_RESOURCES,
     Objects,
     follows_cluster,
+    names_pods,
     own_node_name,
 )
 from .schedule import RETRY_SECONDS, Schedule
@@ -418,7 +419,9 @@ class _Follower:
         """Return whether all rules must be read from the kernel, because they may not be those of the last update."""
         if self._updaters and all(one.is_untouched() for one in self._updaters.values()):
             return False
-        return bool(self._flushed(configurations)) or self._schedule.may_compare(now)
+        # A floating IP has no rule while its pod is elsewhere.
+        expected = [with_lasting_markers(one) if names_pods(one) else one for one in configurations]
+        return bool(self._flushed(expected)) or self._schedule.may_compare(now)
 
     def _flushed(self, configurations: Sequence[Configuration]) -> list[str]:
         """Return the modules whose marker rules are missing, and log these."""

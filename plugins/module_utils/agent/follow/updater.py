@@ -11,7 +11,9 @@ from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ...cluster.kinds import markers
+from ...cluster.kinds import LOCAL_POD, markers
+from ...felix.floating_ips.named_pods import describe_moves
+from ...felix.options import FloatingIPOptions
 from ...finding import text_of
 from ...kube_proxy.arguments import ProxyParams
 from ...kube_proxy.module import provider_for
@@ -79,6 +81,8 @@ class ModuleUpdater:
         self._cleaned_in: object = None
         self._warnings: set[str] = set()
         self._health_checks: Answers | None = None
+        #: What the running update does to floating IPs.
+        self._moves: list[str] = []
 
     def is_untouched(self) -> bool:
         """Return whether nobody has changed the rules since the last update."""
@@ -101,7 +105,7 @@ class ModuleUpdater:
         module = MODULES[self._module]
         options = configuration.options_for_rerun(module.options)
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
-        known, self._known, self._input = self._known, None, None
+        known, self._known, self._input, self._moves = self._known, None, None, []
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
@@ -122,7 +126,7 @@ class ModuleUpdater:
         # at the same time, so the next check reads the rules.
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
-        self._log_new_warnings(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
+        self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
         return Updated(_summary(done), time.monotonic() - started, self._health_checks)
 
     def count_rules(self) -> dict[tuple[str, str], int]:
@@ -131,7 +135,9 @@ class ModuleUpdater:
                                              if chain.startswith("KUBE-"))
                 for one in self._rules or () for name, table in one.dump.tables.items()}
 
-    def _log_new_warnings(self, warnings: Sequence[str], has_read_rules: bool) -> None:
+    def _log_news(self, warnings: Sequence[str], has_read_rules: bool) -> None:
+        for move in self._moves:
+            self._log(f"{self._module}: {move}")
         for warning in warnings:
             if warning not in self._warnings:
                 self._log(f"{self._module}: warning: {warning}")
@@ -163,7 +169,10 @@ class ModuleUpdater:
             for namespace, items in by_namespace.items():
                 namespaces.setdefault(namespace, []).extend(items)
         if not isinstance(params, ProxyParams):
-            return MODULES[self._module].build(params, [*chain(*namespaces.values()), *markers(objects)], context)
+            items = [*chain(*namespaces.values()), *markers(objects)]
+            if isinstance(params, FloatingIPOptions) and LOCAL_POD in objects:
+                self._moves = list(describe_moves(params, items, context))
+            return MODULES[self._module].build(params, items, context)
         self._memo.start_round()
         cluster = read_namespaces(namespaces, params.proxy_version, self._memo)
         self._health_checks = answers_for(params, cluster, context)

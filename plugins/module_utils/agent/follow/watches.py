@@ -10,11 +10,12 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ...cluster.api_client import ApiAccess, ApiClient
-from ...cluster.kinds import LOCAL_POD
+from ...cluster.kinds import LOCAL_POD, WORKLOAD_KINDS
 from ...cluster.listing import Resource
 from ...cluster.watch import Watcher, WatchOptions
 from ..last_applied import Configuration
 from .followed import FollowedObjects
+from .pod_rights import NEEDS_PODS
 from .resources import SERVICE_RESOURCES, applied_objects, is_applied_kind, needed_resources
 from .store import Store
 
@@ -74,5 +75,6 @@ class Watches:
             collection.require()
         served = resource._replace(kind="Pod") if resource.kind == LOCAL_POD else resource
         watcher = Watcher(ApiClient(self._access), served, collection,
-                          WatchOptions(checks_version=True, warn=self._log, accept_unserved=collection.accept_unserved))
+                          WatchOptions(checks_version=True, warn=self._log, accept_unserved=collection.accept_unserved,
+                                       advice_if_forbidden=NEEDS_PODS if served.kind in WORKLOAD_KINDS else ""))
         threading.Thread(target=watcher.run, args=(ended.wait,), daemon=True, name=resource.kind).start()

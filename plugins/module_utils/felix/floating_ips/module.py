@@ -27,8 +27,8 @@ from ..options import FloatingIPOptions
 from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
-from .named_pods import inline_floating_ips, released_addresses, stale_warnings
-from .objects import FloatingIP, node_address_warnings, read_endpoints, read_mappings
+from .named_pods import inline_floating_ips, passing_name_warnings, released_addresses, stale_warnings
+from .objects import FloatingIP, named_mappings, node_address_warnings, read_endpoints, read_mappings
 from .pod_directory import PodDirectory
 
 
@@ -68,7 +68,9 @@ def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
         objects = cluster_objects(options, objects, warnings)
     # The controller compares the mappings with a file that it has sent.
     if objects and options.mappings and not options.cluster_sha256:
-        warnings += stale_warnings(read_mappings(options.mappings)[0], PodDirectory.of(objects))
+        exported = PodDirectory.of(objects)
+        warnings += stale_warnings(read_mappings(options.mappings)[0], exported)
+        warnings += passing_name_warnings(named_mappings(options.mappings, []), exported)
     return inline_floating_ips(options, objects or ())
 
 

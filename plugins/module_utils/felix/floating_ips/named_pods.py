@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ...cluster.fields import is_name
@@ -14,6 +14,7 @@ from ...cluster.kinds import LOCAL_POD, MissingKindError, kinds_read
 from ...cluster.lenient import mappings_among, value_at
 from ...netfilter.model import FAMILIES
 from ...netfilter.rules.addresses import parse_address
+from ...node_state.local_pods import may_have_pod
 from ...reconcile.context import RunContext
 from ...reconcile.definition import EarlierRuns
 from ..names import FIP_DNAT
@@ -104,19 +105,71 @@ def stale_warnings(floating_ips: Sequence[FloatingIP], index: PodDirectory) -> I
                    "it follow its pod, leave out internal, and name the pod in endpoint")
 
 
+def passing_name_warnings(mappings: Iterable[NamedMapping], index: PodDirectory) -> Iterator[str]:
+    """Yield a warning for each mapping whose pod will be replaced by one with another name."""
+    for mapping in mappings:
+        if owner := index.owners.get(mapping.pod):
+            yield (f"the floating IP {mapping.external.text} follows {mapping.pod}, a pod of a {owner}. Its successor "
+                   "gets another name, and the address then has no rule. Name a pod of a StatefulSet, or use Calico's "
+                   "annotation")
+
+
 def released_addresses(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext,
                        earlier: EarlierRuns) -> list[str]:
     """Return the floating IPs that lose their rule only because their pod has left its address on this node.
 
     That is no loss, also if another pod has the address now. The last run must have named the same pod, because a
-    misspelled name looks like a pod that is gone.
+    misspelled name looks like a pod that is gone. Raises ``MissingKindError`` if that pod may still run.
     """
+    last_names, released = _last_names(earlier), []
+    for (mapping, internal, is_here), old in _leaving(options, objects, context):
+        last_name = last_names.get(mapping.external.text)
+        # If the user has named another pod, the one at the old address is not the named one.
+        if old and (not internal or last_name in (None, mapping.pod)):
+            _check_has_left(mapping, old, options, objects, context)
+        if old and not is_here and old != internal and last_name == mapping.pod:
+            released.append(mapping.external.text)
+    return released
+
+
+def _last_names(earlier: EarlierRuns) -> dict[str, str]:
+    """Return the pod that each floating IP has followed in the last run; an empty name if it had an address."""
     recorded = value_at(earlier.record, "params", "mappings")
-    last_names = {}
-    for entry in (*mappings_among(earlier.params.get("mappings")), *mappings_among(recorded)):
-        is_named = entry.get("internal") is None or entry.get("is_named")
-        last_names[parse_address(entry["external"]).text] = entry.get("endpoint") if is_named else None
-    away = {mapping.external.text: internal for mapping, internal, is_here in locate(options, objects, [])
-            if not is_here and last_names.get(mapping.external.text) == mapping.pod}
-    current = mappings_in(rules_in(options, context, Sign(FIP_DNAT))) if away else {}
-    return [external for external, internal in away.items() if current.get(external, internal) != internal]
+    return {parse_address(entry["external"]).text:
+            entry.get("endpoint") or "" if entry.get("internal") is None or entry.get("is_named") else ""
+            for entry in (*mappings_among(earlier.params.get("mappings")), *mappings_among(recorded))}
+
+
+def _leaving(options: FloatingIPOptions, objects: Sequence[Any],
+             context: RunContext) -> list[tuple[LocatedMapping, str]]:
+    """Return the mappings whose rule changes, each with the address that it leads to now; empty if it has no rule."""
+    current = mappings_in(rules_in(options, context, Sign(FIP_DNAT)))
+    pairs = [(located, current.get(located.mapping.external.text, "")) for located in locate(options, objects, [])]
+    return [(located, old) for located, old in pairs if old != (located.internal if located.is_here else "")]
+
+
+def _check_has_left(mapping: NamedMapping, old: str, options: FloatingIPOptions, objects: Sequence[Any],
+                    context: RunContext) -> None:
+    """Raise ``MissingKindError`` if the node has a pod at the old address, and no exported Pod accounts for it."""
+    if not options.enabled or LOCAL_POD in kinds_read(objects):
+        return
+    exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
+    if old in (*(options.pod_addresses or ()), *exported.names_by_address()) or not may_have_pod(context.node, old):
+        return
+    raise MissingKindError(
+        f"{mapping.place}: endpoint: {mapping.pod!r}: the floating IP {mapping.external.text} leads to a pod at {old}, "
+        "which this node still has, but no Pod of the cluster's objects has that address",
+        "So the export is partial or old, and the rule stays",
+        "Export all Pods again, without a selector: kubectl get pods -A -o yaml")
+
+
+def describe_moves(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext) -> Iterator[str]:
+    """Yield a sentence for each floating IP that the next write takes from its pod, or leads to it."""
+    for (mapping, internal, is_here), old in _leaving(options, objects, context):
+        subject = f"the floating IP {mapping.external.text}"
+        if not is_here:
+            yield f"{subject} has lost its pod {mapping.pod} at {old}, so it has no rule"
+        elif old:
+            yield f"{subject} follows its pod {mapping.pod} from {old} to {internal}"
+        else:
+            yield f"{subject} has regained its pod {mapping.pod} at {internal}"

@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Looks up pods by name and by address in unreduced objects, and says whether a missing one is gone or unknown.
+"""The one model of an export's pods: each is present, gone or unknown.
+
+Mappings, expectations, trials, the verdict, the preview and Molecule ask it. "Gone" is only what the export suggests,
+because nothing in it shows that a selector or its age has left out a pod. So before a floating IP loses its rule, the
+node has the last word: see ``named_pods.py``.
 
 A cluster file on a node has few Pods, because it would otherwise change with each of them. So the controller looks up
 the pods that mappings name, and passes them in the option ``named_pods``.
@@ -10,13 +14,13 @@ the pods that mappings name, and passes them in the option ``named_pods``.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...cluster.fields import KubernetesObject, ObjectError
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
-from ...cluster.kinds import FROM_EMPTY_LIST
+from ...cluster.kinds import ALL_PODS, FROM_EMPTY_LIST
 from ...cluster.lenient import list_or_empty, mapping_in, mappings_among, namespace_of, namespaced_name, value_at
 from ...netfilter.model import IPV4, IPV6
 from ...netfilter.rules.addresses import parse_address
@@ -42,6 +46,9 @@ class PodLocation(NamedTuple):
 
 
 _UNKNOWN = PodLocation(is_complete=False)
+_MANAGED_BY, _SLICE_CONTROLLER = "endpointslice.kubernetes.io/managed-by", "endpointslice-controller.k8s.io"
+#: The kinds of owners whose pods get new names, and what users call them.
+_RENAMING_OWNERS = {"ReplicaSet": "Deployment", "DaemonSet": "DaemonSet", "Job": "Job"}
 
 
 class PodDirectory(NamedTuple):
@@ -52,8 +59,14 @@ class PodDirectory(NamedTuple):
     #: The namespaces whose Pods were read, and whether those of all others were.
     namespaces: Sequence[str] = ()
     has_all: bool = False
-    #: The addresses of Nodes and of WorkloadEndpoints.
-    other_addresses: Sequence[str] = ()
+    #: The node of each address that a pod uses, also by the word of an endpoint. It is empty if it is unknown.
+    nodes: Mapping[str, str] = {}
+    #: The name of the Node with each address.
+    node_names: Mapping[str, str] = {}
+    #: The addresses of the Pods whose location has none, such as those in the network of their node.
+    other_pods: Mapping[str, Sequence[str]] = {}
+    #: The kind of the workload of each Pod whose successor will have another name.
+    owners: Mapping[str, str] = {}
 
     @classmethod
     def of(cls, items: Iterable[Any], has_all: bool = False) -> PodDirectory:
@@ -61,31 +74,79 @@ class PodDirectory(NamedTuple):
         kinds = defaultdict(list)
         for item in mappings_among(list(items)):
             kinds[str(item.get("kind"))].append(item)
-        pods = {namespaced_name(pod): location_of(pod) for pod in kinds["Pod"]}
-        of_nodes = _addresses(entry.get("address") for node in kinds["Node"]
-                              for entry in mappings_among(value_at(node, "status", "addresses")))
-        others = sorted(of_nodes | _addresses(text for item in kinds["WorkloadEndpoint"]
-                                              for text in list_or_empty(value_at(item, "spec", "ipNetworks"))))
-        if has_all:
-            return cls(pods, (), True, others)
+        by_name = {namespaced_name(pod): pod for pod in kinds["Pod"]}
+        pods = {name: location_of(pod) for name, pod in by_name.items()}
+        node_names = {address: str(value_at(node, "metadata", "name")) for node in kinds["Node"]
+                      for address in _addresses(entry.get("address")
+                                                for entry in mappings_among(value_at(node, "status", "addresses")))}
+        directory = cls(pods, (), True, dict(_nodes_of_addresses(kinds)), node_names,
+                        {name: addresses for name, pod in by_name.items()
+                         if not pods[name].addresses and (addresses := sorted(_running_addresses(pod)))},
+                        {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))})
+        return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
+
+    def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:
+        """Return the directory of objects that may lack some Pods."""
         namespaces = {namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
-        taken = of_nodes.union(*(pod.addresses.values() for pod in pods.values()))
-        of_endpoints = _endpoint_pods(kinds["EndpointSlice"], taken, namespaces)
-        return cls({**of_endpoints, **pods}, sorted(namespaces), _has_all(kinds, namespaces, of_endpoints), others)
+        of_endpoints = _endpoint_pods(kinds["EndpointSlice"], {*self.node_names, *self.names_by_address()}, namespaces)
+        return self._replace(pods={**of_endpoints, **self.pods}, namespaces=sorted(namespaces),
+                             has_all=_has_all(kinds, namespaces, of_endpoints))
+
+    def has_all_in(self, namespace: str) -> bool:
+        """Return whether the objects seem to have the Pods of a namespace, even if there are none."""
+        return self.has_all or namespace in self.namespaces
 
     def find(self, name: str) -> PodLocation:
         """Return the pod with this NAMESPACE/NAME."""
         if name in self.pods:
             return PodLocation(*self.pods[name])
-        return PodLocation() if self.has_all or name.partition("/")[0] in self.namespaces else _UNKNOWN
+        return PodLocation() if self.has_all_in(name.partition("/")[0]) else _UNKNOWN
+
+    def addresses_by_name(self) -> dict[str, Sequence[str]]:
+        """Return the addresses of each pod. One that has ended has none. Pods with unknown addresses are left out."""
+        located = {name: list(pod.addresses.values()) for name in self.pods if (pod := self.find(name)) != _UNKNOWN}
+        return {**located, **self.other_pods}
 
     def names_by_address(self) -> dict[str, str]:
-        """Return NAMESPACE/NAME for the address of each pod."""
+        """Return NAMESPACE/NAME for the address of each pod that has its own."""
         return {address: name for name in self.pods for address in self.find(name).addresses.values()}
+
+    def client_names(self) -> dict[str, str]:
+        """Return the name of the pod or Node with each address."""
+        return {**{address: name for name, addresses in self.addresses_by_name().items() for address in addresses},
+                **{address: name for address, name in self.node_names.items() if name}}
 
     def unused(self, addresses: Iterable[str]) -> set[str]:
         """Return those addresses of which the objects show that no pod has them."""
-        return set(addresses).difference(self.names_by_address(), self.other_addresses) if self.has_all else set()
+        if not self.has_all:
+            return set()
+        return set(addresses).difference(self.nodes, self.names_by_address(), self.node_names)
+
+
+def _running_addresses(pod: Mapping[str, Any]) -> set[str]:
+    status = mapping_in(pod, "status")
+    if status.get("phase") in ("Succeeded", "Failed"):
+        return set()
+    return _addresses([status.get("podIP"), *(entry.get("ip") for entry in mappings_among(status.get("podIPs")))])
+
+
+def _nodes_of_addresses(kinds: Mapping[str, Sequence[Any]]) -> Iterator[tuple[str, str]]:
+    """Yield the addresses that are in use with their nodes, the most reliable ones last."""
+    of_endpoints = {str(text) for item in kinds["EndpointSlice"] for endpoint in mappings_among(item.get("endpoints"))
+                    for text in list_or_empty(endpoint.get("addresses"))}
+    yield from ((address, "") for address in _addresses(of_endpoints))
+    for spec in (mapping_in(item, "spec") for item in kinds["WorkloadEndpoint"]):
+        node = str(spec.get("node") or "")
+        yield from ((address, node) for address in _addresses(list_or_empty(spec.get("ipNetworks"))))
+    for pod in kinds["Pod"]:
+        if not value_at(pod, "spec", "hostNetwork"):
+            node = str(value_at(pod, "spec", "nodeName") or "")
+            yield from ((address, node) for address in _running_addresses(pod))
+
+
+def _renaming_owner(pod: Mapping[str, Any]) -> str:
+    kinds = (str(owner.get("kind")) for owner in mappings_among(value_at(pod, "metadata", "ownerReferences")))
+    return next((_RENAMING_OWNERS[kind] for kind in kinds if kind in _RENAMING_OWNERS), "")
 
 
 def location_of(pod: Mapping[str, Any]) -> PodLocation:
@@ -103,12 +164,13 @@ def location_of(pod: Mapping[str, Any]) -> PodLocation:
 def _has_all(kinds: Mapping[str, Sequence[Any]], namespaces: set[str], of_endpoints: Iterable[str]) -> bool:
     """Return whether the Pods of all namespaces were exported, and not those of one."""
     needed = {name.partition("/")[0] for name in of_endpoints}
+    needed.update(namespace_of(item) for item in kinds["EndpointSlice"]
+                  if item.get("endpoints") and value_at(item, "metadata", "labels", _MANAGED_BY) == _SLICE_CONTROLLER)
     if len(namespaces) == 1:
         # The Service of the API server needs no Pod.
         needed.update(namespace_of(item) for item in kinds["Service"]
                       if namespaced_name(item) != "default/kubernetes")
-    has_empty_list = any(value_at(marker, "metadata", "name") == "Pod" and marker.get(FROM_EMPTY_LIST)
-                         for marker in kinds[MARKER_KIND])
+    has_empty_list = any(marker.get(FROM_EMPTY_LIST) for marker in kinds[MARKER_KIND])
     return bool(namespaces or has_empty_list) and needed <= namespaces
 
 

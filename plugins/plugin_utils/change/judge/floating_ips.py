@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.compare.surroundings import PodPlace
-from ...common.cluster.known_pods import noted_pod_addresses
+from ...common.cluster.saved_pods import noted_pod_directory
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .evidence import HostEvidence
@@ -155,14 +155,12 @@ class FleetFloatingIP:
 def places_by_objects(places: Mapping[str, str], host: str, sent: Iterable[Mapping[str, Any]]) -> dict[str, str]:
     """Return ``pods`` of an outlook, with what the Pods show where routes do not. ``sent``: the modules' options."""
     result = dict(places)
-    for options in sent:
-        pods = noted_pod_addresses(str(options.get("cluster_sha256")))
+    unknown = [address for address, place in places.items() if place == PodPlace.UNKNOWN]
+    for options in sent if unknown else ():
+        pods = noted_pod_directory(str(options.get("cluster_sha256")))
         names = {host, options.get("node_name") or host, *(options.get("node_candidates") or ())}
-        for address in (address for address, place in places.items() if place == PodPlace.UNKNOWN):
-            if pods.lacks(address):
-                result[address] = PodPlace.ABSENT.value
-            elif pods.nodes.get(address) in names:
-                result[address] = PodPlace.HERE.value
+        result.update(dict.fromkeys(pods.unused(unknown), PodPlace.ABSENT.value))
+        result.update({address: PodPlace.HERE.value for address in unknown if pods.nodes.get(address) in names})
     return result
 
 

@@ -14,15 +14,16 @@ import ansible.constants as C
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.expectations.expectation import as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
+from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import first_names
 from ...common.cluster.file import load_items, no_garbage_collection
-from ...common.cluster.known_pods import PodAddresses, noted_pod_addresses
 from ...common.cluster.reduce import ReducedFile
+from ...common.cluster.saved_pods import saved_pod_directory
 from ...common.files import once_per_run
 
 
 class ExportedPods(NamedTuple):
-    """What the Pods, the endpoints and the Nodes say together."""
+    """The ``PodDirectory`` of an export, with the pods of each Node and the networks that they should be in."""
 
     #: ``ClusterLayout.pods_on`` for each Node.
     by_node: Mapping[str, Sequence[str]] = {}
@@ -35,15 +36,14 @@ class ExportedPods(NamedTuple):
     networks: Sequence[str] = ()
 
     @classmethod
-    def of(cls, layout: ClusterLayout, pods: PodAddresses, endpoint_names: Mapping[str, str]) -> ExportedPods:
-        """``endpoint_names``: the names of the pods that are endpoints, by address."""
-        by_name: dict[str, list[str]] = defaultdict(list)
+    def of(cls, layout: ClusterLayout, pods: PodDirectory, endpoint_names: Mapping[str, str]) -> ExportedPods:
+        """``endpoint_names``: the names of endpoints by address. A snapshot of an older release has no others."""
+        by_name = defaultdict(list)
         for namespace, address, _node in dict.fromkeys(layout.endpoint_addresses()):
             if address in endpoint_names:
                 by_name[f"{namespace}/{endpoint_names[address]}"].append(address)
-        by_name.update({name: list(filter(None, map(as_address, texts))) for name, texts in pods.by_name.items()})
-        return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod, dict(by_name),
-                   pods.are_all, layout.pools,
+        return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod,
+                   {**by_name, **pods.addresses_by_name()}, pods.has_all, layout.pools,
                    [cidr for node in layout.nodes.values()
                     for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))])
 
@@ -51,7 +51,7 @@ class ExportedPods(NamedTuple):
     def in_file(cls, file: ReducedFile) -> ExportedPods:
         """Return the pods of a cluster that this run has read. Raises ``ClusterFileError``."""
         def read(_name: str) -> ExportedPods:
-            pods = noted_pod_addresses(file.sha256)
+            pods = saved_pod_directory(file.path)
             with no_garbage_collection():
                 return cls.of(ClusterLayout(load_items(file.path), pods.nodes), pods, file.pod_names)
 

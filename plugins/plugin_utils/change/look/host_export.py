@@ -22,8 +22,8 @@ from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
 from ....module_utils.reconcile.outlook_fields import FoundUse
 from ...common.cluster.host_nodes import node_candidates
-from ...common.cluster.known_pods import noted_client_names
 from ...common.cluster.reduce import ReducedFile
+from ...common.cluster.saved_pods import noted_pod_directory
 from ...common.node.mapped_pods import MappedPods
 from ...common.node.rule_request import reduced_cluster
 from ...common.variables.expect_variables import requested_entry
@@ -122,5 +122,5 @@ class HostExport:
 def name_clients(use: FoundUse, checksums: Iterable[str]) -> None:
     """Add the names that the cluster files with these checksums have for the clients."""
     clients = {path["client"] for paths in use["paths"].values() for path in paths}
-    use["names"] = {address: name for sha256 in checksums for address, name in noted_client_names(sha256).items()
-                    if address in clients}
+    use["names"] = {address: name for sha256 in checksums
+                    for address, name in noted_pod_directory(sha256).client_names().items() if address in clients}

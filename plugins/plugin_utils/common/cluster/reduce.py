@@ -26,9 +26,8 @@ from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..runtime.vault import decrypted_path
 from .export_versions import note_versions
 from .file import no_garbage_collection
-from .known_pods import note_pod_addresses
 from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
-from .saved_pods import save_pod_directory, saved_pod_directory
+from .saved_pods import note_cluster_file, save_pod_directory, saved_pod_directory
 from .sources import find_files, load_cluster
 from .yaml_documents import parse_yaml
 
@@ -102,6 +101,7 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
         write_pod_names(target + _NAMES, read_pod_names(beside_snapshot(source), sha256), sha256)
         note_versions(sha256, source, ())
         save_pod_directory(target, saved_pod_directory(source))
+        note_cluster_file(sha256, target)
         return sha256
     log(f"nodenet: reducing {source}")
     with no_garbage_collection():
@@ -112,7 +112,7 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     write_private(target, data)
     sha256 = hashlib.sha256(data).hexdigest()
     write_pod_names(target + _NAMES, pod_names(items), sha256)
-    note_pod_addresses(sha256, items)
     save_pod_directory(target, PodDirectory.of(items))
+    note_cluster_file(sha256, target)
     note_versions(sha256, source, items)
     return sha256

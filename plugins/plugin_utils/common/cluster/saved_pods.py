@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Keeps the index of all pods beside a cluster file, which omits most of them."""
+"""Keeps the ``PodDirectory`` of an export beside its cluster file, which omits most Pods."""
 
 from __future__ import annotations
 
@@ -13,6 +13,10 @@ from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import POD_DIRECTORY
 from ..files import sha256_in_name, write_private
+from ..host_notes import HostNotes
+
+#: The cluster files that this run has read, by their checksums.
+_FILES = HostNotes("cluster-files")
 
 
 def index_path(cluster_file: str) -> Path:
@@ -23,7 +27,7 @@ def index_path(cluster_file: str) -> Path:
 
 def save_pod_directory(cluster_file: str, index: PodDirectory) -> None:
     """Write the pods that were read with a cluster file. Raises ``OSError``."""
-    if index.pods or index.has_all:
+    if index != PodDirectory():
         write_private(str(index_path(cluster_file)), json.dumps(POD_DIRECTORY.stamp(index._asdict())).encode())
     else:
         index_path(cluster_file).unlink(missing_ok=True)
@@ -39,3 +43,14 @@ def saved_pod_directory(cluster_file: str) -> PodDirectory:
         raise ClusterFileError(str(error)) from None
     except (OSError, ValueError, KeyError, StateError):
         return PodDirectory()
+
+
+def note_cluster_file(sha256: str, cluster_file: str) -> None:
+    """Let later tasks of this run find the pods of a cluster file by its checksum."""
+    _FILES.add(sha256, cluster_file)
+
+
+def noted_pod_directory(sha256: str) -> PodDirectory:
+    """Return the pods of the cluster file with a checksum. They are unknown if this run has not read it."""
+    cluster_file = _FILES.get(sha256)
+    return saved_pod_directory(cluster_file) if cluster_file else PodDirectory()

@@ -14,7 +14,7 @@ from typing import Any
 from ansible.module_utils.common.validation import check_type_dict, check_type_list
 
 from ....module_utils.cluster.kinds import names_of_pods
-from ....module_utils.felix.floating_ips.named_pods import stale_warnings
+from ....module_utils.felix.floating_ips.named_pods import passing_name_warnings, stale_warnings
 from ....module_utils.felix.floating_ips.objects import FloatingIP, NamedMapping, named_mappings, read_mappings
 from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import one_line, printable
@@ -26,7 +26,7 @@ class MappedPods:
 
     def __init__(self, options: Mapping[str, Any], cluster_file: str) -> None:
         """``cluster_file``: its path on the controller; empty if there is none."""
-        self._file = cluster_file
+        self._file, self._node = cluster_file, str(options.get("node_name") or "")
         self._mappings: list[Any] = []
         self._given: list[FloatingIP] = []
         self._named: list[NamedMapping] = []
@@ -41,11 +41,18 @@ class MappedPods:
     def arguments(self) -> dict[str, Any]:
         """Return what the module needs besides its options."""
         pods = {name: list(self._index.find(name)) for name in names_of_pods(self._mappings)}
-        return {"named_pods": pods} if pods else {}
+        if not pods:
+            return {}
+        addresses = [address for address, name in self._index.names_by_address().items()
+                     if self._node in ("", self._index.find(name).node)]
+        return {"named_pods": pods, "pod_addresses": addresses}
 
     def warnings(self) -> list[str]:
-        """Return how the cluster contradicts the given addresses."""
-        return list(map(printable, stale_warnings(self._given, self._index))) if self._given else []
+        """Return how the cluster contradicts the given addresses, and which names will not last."""
+        if not (self._given or self._named):
+            return []
+        return list(map(printable, (*stale_warnings(self._given, self._index),
+                                    *passing_name_warnings(self._named, self._index))))
 
     def without_pods(self, others: Iterable[str]) -> list[str]:
         """Return those internal and other addresses of which the cluster shows that no pod has them."""

@@ -65,7 +65,7 @@ _SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
 _INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks", "cluster_read_at",
-             "expect_followed", "keep_reachable", "cluster_versions", "named_pods")
+             "expect_followed", "keep_reachable", "cluster_versions", "named_pods", "pod_addresses")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.

@@ -11,13 +11,13 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
+from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.felix.service_loops.objects import CIDR_LISTS, IGNORED, ServiceRanges, read_service_ranges
 from ....module_utils.felix.versions import is_at_least
 from ....module_utils.messages import join_first
 from ....module_utils.trace.model.ranges import Ranges, intersect, subtract, union
 from ....module_utils.trace.model.values import network_ranges
 from ...change.judge.remarks import Remark, RemarkLevel, unknown_remark
-from ...common.cluster.known_pods import KnownPods
 from ..apply.other_kinds import TUNNEL_FIELDS
 from ..manifests.manifests import ObjectEdit
 from ..manifests.objects import ApiObject, spec_of
@@ -39,7 +39,7 @@ class CalicoChanges:
     """Judges Calico's objects. The arguments are the cluster's objects without and with all manifests."""
 
     def __init__(self, before: Sequence[Any], after: Sequence[Any]) -> None:
-        self._before, self._after, self._pods = before, after, KnownPods(before)
+        self._before, self._after, self._pods = before, after, PodDirectory.of(before)
 
     def remarks(self, edit: ObjectEdit) -> Iterator[Remark]:
         """Yield the remarks about one evaluated object."""
@@ -148,12 +148,12 @@ class CalicoChanges:
 
     def _has_pods(self, pool: ApiObject | None, addresses: Ranges) -> bool | None:
         """Return whether pods have some of these addresses of a pool; None if the objects do not tell."""
-        texts = list(self._pods.addresses.nodes)
-        if not self._pods.are_all:
+        texts = list(self._pods.nodes)
+        if not self._pods.has_all:
             texts += (str(spec_of(block).get("cidr")) for block in _of_kind(self._before, "BlockAffinity"))
         if any(intersect(_ranges(text), addresses) for text in texts if (":" in text) == _is_ipv6(pool)):
             return True
-        return False if self._pods.are_all else None
+        return False if self._pods.has_all else None
 
 
 def _open_fields(edit: ObjectEdit) -> list[FieldChange]:

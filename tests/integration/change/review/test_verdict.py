@@ -23,6 +23,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import (
     AcceptedNames,
@@ -36,8 +37,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_pla
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcome import plan_failure_message
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.known_pods import note_pod_addresses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.saved_pods import (
+    note_cluster_file,
+    save_pod_directory,
+)
 from fuzz.budget import sample_size
 from support.drivers.previews import previewed
 from support.drivers.proposals import BASE, manifest, running_pod
@@ -199,8 +203,9 @@ def test_a_pinned_plan_limits_what_a_name_accepts(nodes):
 
 
 @pytest.mark.parametrize(("kept", "place"), [("all", "absent"), ("snapshot", "unknown"), ("namespace", "unknown")])
-def test_the_pods_tell_what_the_routes_do_not(kept, place):
-    note_pod_addresses(kept, exported(kept))
+def test_the_pods_tell_what_the_routes_do_not(tmp_path, kept, place):
+    save_pod_directory(str(tmp_path / kept), PodDirectory.of(exported(kept)))
+    note_cluster_file(kept, str(tmp_path / kept))
     places = places_by_objects({"10.244.1.111": "unknown", "10.244.1.5": "here"}, "node1", [{"cluster_sha256": kept}])
     assert places == {"10.244.1.111": place, "10.244.1.5": "here"}
 

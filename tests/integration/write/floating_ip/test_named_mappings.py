@@ -6,14 +6,20 @@
 from __future__ import annotations
 
 import json
+import random
 import re
+import time
+from contextlib import ExitStack, contextmanager
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from fuzz.budget import sample_size
 from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet
 from support.harness.follower import follower, write_options
+from support.harness.node import node
+from support.networks.tried_site import routed_pod
 from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
 
 EXTERNAL, OLD, NEW = "198.51.100.10", "10.244.1.10", "10.244.1.11"
@@ -52,7 +58,7 @@ def test_the_rules_are_those_of_the_annotation(run):
     ([STRANGER], [], True), ([STRANGER, with_endpoint(OLD)], [], True), ([{"kind": "PodList", "items": []}], [], True),
     ([{**POD, "status": {**POD["status"], "phase": "Failed"}}], [], True), ([running_pod("mail/smtp-0", "")], [], True),
     ([{**POD, "spec": {**POD["spec"], "hostNetwork": True}}], [], True)])
-def test_what_the_pod_does_is_no_loss(run, objects, pods, warns):
+def test_a_pod_that_has_left_the_node_is_no_loss(run, objects, pods, warns):
     run([POD])
     result = run(objects, refuse=["losses"])
     assert result["pods"] == pods and not result.get("failed"), result
@@ -66,6 +72,67 @@ def test_an_unknown_pod_keeps_its_rule(run, objects):
     run([POD])
     result = run(objects)
     assert result["pods"] == [OLD] and "kubectl get pods -A" in result["msg"]
+
+
+@contextmanager
+def bridged_pod(host, address):
+    with node() as pod:
+        if "cni0" not in host.exec("ip", "link"):
+            host.exec("ip", "-batch", "-", text="link add cni0 up type bridge\naddr add 10.244.1.1/24 dev cni0")
+        link = f"veth{address.rpartition('.')[2]}"
+        host.ip("link", "add", link, "up", "master", "cni0", "type", "veth", "peer", "name", "eth0", "netns", pod.name)
+        pod.exec("ip", "-batch", "-", text=f"link set eth0 up\naddr add {address}/24 dev eth0")
+        yield pod
+        host.ip("link", "del", link)
+
+
+@pytest.mark.seeded
+@pytest.mark.parametrize("seed", range(sample_size(8, 60)))
+def test_no_export_takes_the_floating_ip_from_a_running_pod_and_no_complete_one_is_refused(run, nft_node, seed):
+    chance = random.Random(seed)
+    start_pod = chance.choice([routed_pod, bridged_pod])
+    addresses = [f"10.244.1.{last}" for last in chance.sample(range(10, 99), 4)]
+    others = [running_pod("mail/imap-0", "node1", addresses[1]), running_pod("voip/sip-0", "node2", "10.244.2.5")]
+    # The cluster before the pod got its present address, and when the rule was written.
+    earlier = chance.choice([[], [running_pod("mail/smtp-0", "node2", "10.244.2.6")],
+                             [running_pod("mail/smtp-0", "node1", addresses[3])]])
+    own = running_pod("mail/smtp-0", "node1", addresses[0])
+    event = chance.choice(["stays", "stays", "ends", "moves", "stranger"])
+    now = {"stays": [own], "ends": [], "moves": [running_pod("mail/smtp-0", "node1", addresses[2])],
+           "stranger": [running_pod("hr/payroll", "node1", addresses[0])]}[event]
+    assert run([*others, own])["pods"] == [addresses[0]]
+    with ExitStack() as stack:
+        for pod in (others[0], *now):
+            stack.enter_context(start_pod(nft_node, pod["status"]["podIPs"][0]["ip"]))
+        partial = [[*others, *earlier], *([pod for pod in (*others, *now) if pod["metadata"][field] == value]
+                                          for field, value in (("namespace", "voip"), ("name", "imap-0")))]
+        for objects in partial if event == "stays" else ():
+            result = run(objects)
+            assert result["pods"] == [addresses[0]] and "kubectl get pods -A" in result["msg"], objects
+        result = run([*others, *now], refuse=["losses"])
+    assert not result.get("failed"), result["msg"]
+    assert result["pods"] == {"stays": [addresses[0]], "moves": [addresses[2]]}.get(event, [])
+
+
+def test_only_the_addresses_of_the_controller_account_for_a_stranger(run, nft_node):
+    run([POD])
+    gone = {"named_pods": {"mail/smtp-0": ["", {}, True]}}
+    with routed_pod(nft_node, OLD):
+        assert "the rule stays" in run([], pod_addresses=[NEW], **gone)["msg"]
+        assert run([], pod_addresses=[OLD], **gone)["pods"] == []
+
+
+def test_another_named_pod_takes_the_floating_ip_from_a_running_one(run, nft_node):
+    run([POD])
+    with routed_pod(nft_node, OLD):
+        assert run([running_pod("mail/smtp-1", "node1", NEW)], [{**NAMED, "endpoint": "mail/smtp-1"}])["pods"] == [NEW]
+
+
+@pytest.mark.parametrize(("kind", "text"), [("ReplicaSet", "Deployment"), ("DaemonSet", "DaemonSet"), ("Job", "Job"),
+                                            ("StatefulSet", "")])
+def test_a_name_that_the_next_rollout_ends_gets_a_warning(run, kind, text):
+    result = run([{**POD, "metadata": {**POD["metadata"], "ownerReferences": [{"kind": kind, "name": "smtp"}]}}])
+    assert re.findall(r"a pod of a (\w+)\. Its successor", str(result.get("warnings"))) == ([text] if text else [])
 
 
 @pytest.mark.parametrize("earlier", [NAMED, {**NAMED, "internal": OLD, "endpoint": "mail/smpt-0"}])
@@ -141,9 +208,11 @@ def test_runs_move_the_rule_until_the_follower_may_read_pods(run, nft_node, tmp_
         run([POD], remember=True)
         write_options(agent, tmp_path / "pki")
         with follower(agent) as program:
-            program.wait_for_log("403")
+            program.wait_for_log("nodenet_follow_floating_ips")
             result = run([MOVED], remember=True)
             assert result["pods"] == [NEW] and "nodenet-follow has outdated objects" in str(result["warnings"])
+            assert str(result["warnings"]).count("nodenet_follow_floating_ips") == 1
+            program.wait(lambda: "nodenet_follow_floating_ips" in str(agent.status()["follow"]))
             api.errors.clear()
             program.wait(lambda: f"--to-destination {OLD}" in nft_node.save("ipv4"))
             program.process.terminate()
@@ -152,3 +221,47 @@ def test_runs_move_the_rule_until_the_follower_may_read_pods(run, nft_node, tmp_
     nft_node.exec("nft", "flush", "ruleset")
     agent.ok("restore")
     assert f"--to-destination {OLD}" in nft_node.save("ipv4")
+
+
+@pytest.mark.parametrize("may_read", [False, True])
+def test_the_first_run_warns_if_the_follower_may_not_read_pods(run, nft_node, tmp_path, may_read):
+    with cluster_api(nft_node, tmp_path / "pki") as api:
+        api.replace([POD])
+        api.errors.update({} if may_read else {"/api/v1/pods": 403})
+        write_options(Agent(nft_node, tmp_path), tmp_path / "pki")
+        for is_check in (True, False):
+            warnings = str(run([POD], remember=True, check=is_check).get("warnings"))
+            assert ("nodenet_follow_floating_ips" in warnings) != may_read
+
+
+@pytest.mark.slow
+def test_a_pod_that_the_follower_loses_and_regains_is_no_drift(nft_node, tmp_path):
+    nft_node.ip("route", "replace", "default", "via", "192.0.2.1")
+    fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json", node_kube_nat=False,
+                  node_prerequisites=False, persistence_units="never", node_calico_nat=True, calico_nat_masq=False,
+                  calico_nat_host_ips=False, calico_nat_service_loop_block=False, node_refuse=["losses"],
+                  calico_nat_floating_ip_mappings=[NAMED])
+    agent = Agent(nft_node, tmp_path)
+    agent.folder = fleet.state_dir("node1")
+    fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), POD]})
+    fleet.role("node").ok()
+    with cluster_api(nft_node, tmp_path / "pki") as api:
+        api.replace([POD])
+        write_options(agent, tmp_path / "pki", sync_period=1)
+        with follower(agent) as program:
+            program.wait_for_update()
+            api.delete("Pod", "mail", "smtp-0")
+            program.wait_for_log(f"{EXTERNAL} has lost its pod mail/smtp-0 at {OLD}")
+            reviews = [fleet.role("node", "--check", calico_nat_floating_ip_mappings=[
+                NAMED, {"external": "198.51.100.11", "internal": "10.244.1.99"}]).ok().flat]
+            nft_node.iptables("-t", "nat", "-N", "OF-ANOTHER-PROGRAM")
+            program.wait_for_update(time.time() + 1)
+            api.put(MOVED)
+            program.wait_for_log(f"{EXTERNAL} has regained its pod mail/smtp-0 at {NEW}")
+            reviews.append(fleet.role("node", "--check").ok().flat)
+            assert "missing" not in program.log
+        fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), MOVED]})
+        reviews.append(fleet.role("node", "--check").ok().flat)
+    for review in reviews:
+        print(review)
+        assert "drift" not in review

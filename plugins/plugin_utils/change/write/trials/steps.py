@@ -26,7 +26,7 @@ from .....module_utils.expectations.trials.sending import first_trials, later_tr
 from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
 from ....common.cluster.host_nodes import node_candidates
-from ....common.cluster.known_pods import noted_client_names
+from ....common.cluster.saved_pods import noted_pod_directory
 from ....common.files import once_per_run, write_private
 from ....common.node.rule_request import reduced_cluster
 from ....common.report.results import UNREACHABLE, error_of
@@ -179,7 +179,7 @@ def _run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: s
         except AnsibleError as error:
             return sender._replace(error=plain(error.message))
     if sha256 := value_at(sender.request, "options", "cluster_sha256"):
-        names = noted_client_names(sha256)
+        names = noted_pod_directory(sha256).client_names()
         sender = sender._replace(pod_names={trial.source: names[trial.source] for trial in order.trials
                                             if trial.source in names})
     return sender._replace(order=order, phases=[*sender.phases, TrialPhase(phase)])
