@@ -31,7 +31,7 @@ from ..followed_input import as_items
 from ..healing.markers import MarkerCheck
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
-from .conntrack_timeouts import set_timeouts
+from .conntrack_settings import set_timeouts
 from .continuity import Continuity
 from .followed import FollowedObjects, objects_for
 from .garbage import GarbageCollector

@@ -13,7 +13,7 @@ from ...cluster.api_client import ApiAccess, is_url, without_credentials
 from ...messages import short_repr
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import StateError
-from .conntrack_timeouts import MAX_SECONDS, SYSCTLS
+from .conntrack_settings import MAX_SECONDS, SYSCTLS
 
 CONFIGURATION = (FOLLOW, "configuration.json")
 
