@@ -49,7 +49,8 @@
           {{ follow_context | default('' if follow_kubeconfig is defined else fleet_api.context
              | default(lookup('ansible.builtin.env', 'K8S_AUTH_CONTEXT'), true)) }}
         fleet_follow_dir: "{{ follow_state_dir | default(node_state_dir, true) | default('/var/lib/nodenet', true) }}"
-        fleet_timeouts: "{{ follow_conntrack_timeouts | default({'tcp_established': 86400, 'tcp_close_wait': 3600}) }}"
+        fleet_timeouts: >-
+          {{ follow_conntrack_timeouts | default({'tcp_established': 'auto', 'tcp_close_wait': 'auto'}) }}
         fleet_token: "{{ follow_token | default('') }}"
       no_log: true
 

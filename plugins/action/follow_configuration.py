@@ -28,7 +28,7 @@ from ..plugin_utils.common.variables.settings import Variables
 _FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}
 _ADDRESSES = ("healthz_bind_address", "metrics_bind_address")
 _SETTINGS = ("min_sync_period", "sync_period", "max_service_loss_percent", "loss_confirmation_period",
-             "conntrack_timeouts", *_ADDRESSES)
+             "conntrack_timeouts", "conntrack", *_ADDRESSES)
 _SUBJECT = "role follow"
 #: In check mode, the playbook follow passes this in place of a token that it has not created.
 _FUTURE_TOKEN = "unset"

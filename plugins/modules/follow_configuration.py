@@ -67,6 +67,10 @@ options:
     description: The variable C(follow_conntrack_timeouts) of the role.
     type: dict
     required: true
+  conntrack:
+    description: The variable C(follow_conntrack) of the role.
+    type: dict
+    default: {}
   healthz_bind_address:
     description: The variable C(follow_healthz_bind_address) of the role.
     type: str

@@ -58,7 +58,7 @@ install_debian_packages() {
             wireguard-go:wireguard-go ethtool:ethtool" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
-            wg:wireguard-tools ethtool:ethtool" ;;
+            wg:wireguard-tools ethtool:ethtool /lib/systemd/systemd:systemd" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3
             /lib/systemd/systemd:systemd" ;;

@@ -1,18 +1,62 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Apply and rollback on Debian's kernel, before any module of netfilter is loaded. This file must run first."""
+"""What happens on Debian's kernel before any module of netfilter is loaded. This file must run first."""
 
 from __future__ import annotations
 
+import re
+import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+from support.harness.agent import Agent
 from support.harness.fleet import Fleet, cluster
+from support.harness.follower import write_options
 from support.harness.node import node
+from support.harness.waiting import wait_until
 from support.networks.wired_node import run_ip
 from support.packets.connections import Servers
+
+SIZE, TIMEOUT = (Path(f"/proc/sys/net/netfilter/nf_conntrack_{name}") for name in ("max", "udp_timeout"))
+
+
+def test_the_files_of_the_manual_set_the_size_of_the_table_at_boot():
+    page = (Path(__file__).resolve().parents[2] / "docs/follow.md").read_text()
+    [commands] = [text for text in re.findall(r"```sh\n(.*?)```", page, re.DOTALL) if "nf_conntrack_max" in text]
+    subprocess.run(["sh", "-ec", f"mkdir -p /etc/modules-load.d /etc/sysctl.d\n{commands}"], check=True)
+    subprocess.run(["/lib/systemd/systemd-sysctl", "/etc/sysctl.d/90-conntrack.conf"], check=False)
+    assert not SIZE.exists()
+    # systemd starts these two in this order.
+    subprocess.run(["/lib/systemd/systemd-modules-load", "/etc/modules-load.d/conntrack.conf"], check=True)
+    subprocess.run(["/lib/systemd/systemd-sysctl", "/etc/sysctl.d/90-conntrack.conf"], check=True)
+    assert int(SIZE.read_text()) == 1048576
+    subprocess.run(["modprobe", "-r", "nf_conntrack"], check=True)
+
+
+@pytest.mark.timeout(600)
+def test_the_follower_raises_the_table_once_it_exists_and_never_lowers_it(tmp_path):
+    with node() as one:
+        agent = Agent(one, tmp_path)
+        write_options(agent, tmp_path, conntrack={}, sync_period=1, conntrack_timeouts={"udp": 45})
+        # Without a node's namespace, this is the machine itself.
+        command = agent.command("follow")
+        command = command[command.index(one.name) + 1:]
+        with open(tmp_path / "log", "wb") as log, subprocess.Popen(command, stderr=log) as process:
+            try:
+                wait_until(lambda: "nothing to follow" in (tmp_path / "log").read_text(), "the follower runs", 300)
+                subprocess.run(["modprobe", "nf_conntrack"], check=True)
+                wait_until(lambda: int(SIZE.read_text()) == 131072, "the table is raised", 120)
+                SIZE.write_text("500000")
+                for _check in range(2):
+                    TIMEOUT.write_text("30")
+                    wait_until(lambda: int(TIMEOUT.read_text()) == 45, "the follower has made another check", 120)
+            finally:
+                process.kill()
+    assert int(SIZE.read_text()) == 500000
+    assert int(Path("/sys/module/nf_conntrack/parameters/hashsize").read_text()) >= 131072 // 4
+    subprocess.run(["modprobe", "-r", "nf_conntrack"], check=True)
 
 
 @pytest.mark.timeout(3600)

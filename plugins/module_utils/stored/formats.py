@@ -71,7 +71,8 @@ LATER_CHANGES = Format("later changes")
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 #: In the cache. The agent does not read it.
 CLUSTER_STAMPS = Format("stamps of cluster files")
-FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
+#: Version 3 adds ``conntrack``, and timeouts can be ``auto``.
+FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options, lambda old: {"conntrack": {}, **old}])
 FOLLOWED_OBJECTS = Format("followed objects")
 #: Files in /run. Version 2 adds ``untranslated`` to the selectors of flows, and the origins of options.
 RUNTIME_RECORD = Format("runtime record", [dict])

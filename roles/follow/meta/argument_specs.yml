@@ -66,8 +66,17 @@ argument_specs:
       follow_conntrack_timeouts:
         description:
           - Timeouts of connection tracking in seconds, with the keys C(tcp_established), C(tcp_close_wait), C(udp) and
-            C(udp_stream). A missing key or V(0) leaves a timeout as it is. kube-proxy sets the first two to V(86400)
-            and V(3600), and so does the playbook C(metal.nodenet.follow) by default.
+            C(udp_stream). V(0) leaves a timeout as it is. A missing key takes the value of kube-proxy's configuration
+            in the cluster, and leaves the timeout as it is if there is none. With V(auto), it then gets kube-proxy's
+            default, which is V(86400) and V(3600) for the first two. The playbook C(metal.nodenet.follow) sets these
+            two to V(auto) by default.
+        type: dict
+      follow_conntrack:
+        description:
+          - Overrides the section C(conntrack) of kube-proxy's configuration in the cluster, and kube-proxy's defaults.
+          - C(max_per_core) and C(min) give the size to which the table of connections is raised. With V(0) as
+            C(max_per_core), it stays as it is. With C(tcp_be_liberal), packets outside the TCP window are not invalid.
+            With V(false) as C(from_cluster), that section is ignored.
         type: dict
       follow_healthz_bind_address:
         description:

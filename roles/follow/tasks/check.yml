@@ -11,6 +11,7 @@
     max_service_loss_percent: "{{ follow_max_service_loss_percent }}"
     loss_confirmation_period: "{{ follow_loss_confirmation_period }}"
     conntrack_timeouts: "{{ follow_conntrack_timeouts }}"
+    conntrack: "{{ follow_conntrack }}"
     healthz_bind_address: "{{ follow_healthz_bind_address }}"
     metrics_bind_address: "{{ follow_metrics_bind_address }}"
     directory: "{{ follow_directory }}"

@@ -5,14 +5,16 @@
 
 from __future__ import annotations
 
+import json
 import resource
+import time
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from support.fakes.programs import running
 from support.harness.agent import Agent
-from support.harness.follower import ask, followed_cluster, follower
+from support.harness.follower import apply_cluster, ask, followed_cluster, follower
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
@@ -86,3 +88,21 @@ def test_only_the_given_conntrack_timeouts_are_set(nft_agent: Agent) -> None:
         with follower(nft_agent) as program:
             program.wait(lambda: timeout("close_wait") == 3600)
             assert timeout("established") == before
+
+
+def test_the_section_conntrack_of_the_cluster_counts_and_a_read_only_size_is_logged_once(nft_agent: Agent) -> None:
+    size = "/proc/sys/net/netfilter/nf_conntrack_max"
+    if "w" in nft_agent.node.exec("stat", "-c", "%A", size):
+        pytest.skip("this kernel lets a namespace change the size of the whole machine's table")
+    section = {"min": 2 ** 31 - 1, "udpTimeout": "45s", "tcpBeLiberal": True}
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap",
+                  "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
+                  "data": {"config.conf": json.dumps({"kind": "KubeProxyConfiguration", "conntrack": section})}}
+    with followed_cluster(nft_agent, CLUSTER, conntrack={}, sync_period=0.2):
+        apply_cluster(nft_agent, [*CLUSTER, config_map])
+        with follower(nft_agent) as program:
+            for _check in range(3):
+                program.wait_for_update(time.time())
+            assert program.log.count("cannot be raised to 2147483647 entries") == 1
+    assert nft_agent.node.exec("sysctl", "-n", *(f"net.netfilter.nf_conntrack_{name}" for name in (
+        "udp_timeout", "tcp_be_liberal", "tcp_timeout_close_wait"))).split() == ["45", "1", "3600"]

@@ -103,7 +103,9 @@ def write_options(agent: Agent, certificates: Path, port: int = 6443, **options:
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "configuration.json").write_text(json.dumps({
         "servers": [f"https://{HOST}:{port}"], "ca_file": str(certificates / "ca.crt"),
-        "token_file": str(certificates / "token"), "min_sync_period": 0.1, **options}))
+        "token_file": str(certificates / "token"), "min_sync_period": 0.1,
+        # The size of the table belongs to the whole machine.
+        "conntrack": {"max_per_core": 0}, **options}))
 
 
 def apply_cluster(agent: Agent, objects: list[dict[str, Any]], **options: Any) -> None:

@@ -31,7 +31,7 @@ from ..followed_input import as_items
 from ..healing.markers import MarkerCheck
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
-from .conntrack_settings import set_timeouts
+from .conntrack_settings import ConntrackSettings
 from .continuity import Continuity
 from .followed import FollowedObjects, objects_for
 from .garbage import GarbageCollector
@@ -112,7 +112,7 @@ class _Follower:
         #: When a module of Calico may run again after its failure. The Services do not wait for it.
         self._retry_at: dict[str, float] = {}
         self._has_proxy = False
-        self._timeouts_error = ""
+        self._conntrack = ConntrackSettings(options.conntrack, options.conntrack_timeouts, log)
 
     def run(self) -> None:
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -122,7 +122,7 @@ class _Follower:
         sys.setswitchinterval(_SWITCH_INTERVAL)
         os.environ.setdefault("GLIBC_TUNABLES", _TOOL_TUNABLES)
         threading.Thread(target=self._handover.run, args=(self._stopped.wait,), daemon=True, name="handover").start()
-        self._set_timeouts()
+        self._set_sysctls()
         configurations = configurations_in_force(self._state_dir)
         self._watch(configurations)
         self._answer_for_rules(configurations)
@@ -142,7 +142,7 @@ class _Follower:
                 self._update(check)
                 if check:
                     self._save_objects()
-                    self._set_timeouts()
+                    self._set_sysctls()
                 garbage.collect(may_take_long=check)
             notify("WATCHDOG=1")
             if self._is_replaced():
@@ -231,13 +231,10 @@ class _Follower:
         except ValueError as error:
             self._log(f"warning: {error}")
 
-    def _set_timeouts(self) -> None:
-        try:
-            set_timeouts(self._options.conntrack_timeouts)
-        except OSError as error:
-            if str(error) != self._timeouts_error:
-                self._log(f"warning: conntrack_timeouts cannot be set: {error}")
-            self._timeouts_error = str(error)
+    def _set_sysctls(self) -> None:
+        with suppress(NetfilterError):
+            proxy = _followed_proxy(configurations_in_force(self._state_dir))
+            self._conntrack.apply(proxy.params or {} if proxy else {})
 
     def _has_other_run(self) -> bool:
         """Return whether another program of the collection may have written rules since the last update."""

@@ -6,14 +6,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
 from ...cluster.api_client import ApiAccess, is_url, without_credentials
 from ...messages import short_repr
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import StateError
-from .conntrack_settings import MAX_SECONDS, SYSCTLS
+from .conntrack_settings import AUTO, MAX_SECONDS, TIMEOUTS, ConntrackOptions
 
 CONFIGURATION = (FOLLOW, "configuration.json")
 
@@ -33,8 +33,9 @@ class FollowOptions(NamedTuple):
     #: Addresses such as ``0.0.0.0:10256``. Empty: do not serve.
     healthz_bind_address: str
     metrics_bind_address: str
-    #: Seconds, by the keys of ``SYSCTLS``.
-    conntrack_timeouts: Mapping[str, int]
+    #: Seconds or ``AUTO``, by the keys of ``TIMEOUTS``.
+    conntrack_timeouts: Mapping[str, int | str]
+    conntrack: ConntrackOptions
 
 
 def read_options(state_dir: StateDir) -> FollowOptions:
@@ -60,7 +61,8 @@ def parse_options(found: Mapping[str, Any], path: str) -> FollowOptions:
                   fields.text("key_file"), fields.text("server_name")),
         fields.number("min_sync_period", 1), fields.number("sync_period", 30),
         fields.number("max_service_loss_percent", 50), fields.number("loss_confirmation_period", 60),
-        fields.text("healthz_bind_address"), fields.text("metrics_bind_address"), fields.timeouts("conntrack_timeouts"))
+        fields.text("healthz_bind_address"), fields.text("metrics_bind_address"), fields.timeouts("conntrack_timeouts"),
+        fields.conntrack("conntrack"))
 
 
 def split_address(address: str) -> tuple[str, int]:
@@ -92,12 +94,29 @@ class _Fields(NamedTuple):
             raise StateError(f"{self.path}: {name}: {short_repr(value)} is not a positive number")
         return float(value)
 
-    def timeouts(self, name: str) -> dict[str, int]:
+    def _mapping(self, name: str, keys: Collection[str]) -> dict[str, Any]:
         values = self.values.get(name, {})
-        if not isinstance(values, dict) or not values.keys() <= SYSCTLS.keys():
-            raise StateError(f"{self.path}: {name}: {short_repr(values)} may only have the keys {', '.join(SYSCTLS)}")
+        if not isinstance(values, dict) or not values.keys() <= {*keys}:
+            raise StateError(f"{self.path}: {name}: {short_repr(values)} may only have the keys {', '.join(keys)}")
+        return values
+
+    def timeouts(self, name: str) -> dict[str, int | str]:
+        values = self._mapping(name, TIMEOUTS)
         for key, value in values.items():
-            if not str(value).isdecimal() or int(value) > MAX_SECONDS:
+            if value != AUTO and (not str(value).isdecimal() or int(value) > MAX_SECONDS):
                 raise StateError(f"{self.path}: {name}.{key}: {short_repr(value)} is not a number of seconds from 0 "
-                                 f"to {MAX_SECONDS}")
-        return {key: int(value) for key, value in values.items()}
+                                 f"to {MAX_SECONDS}, or {AUTO}")
+        return {key: value if value == AUTO else int(value) for key, value in values.items()}
+
+    def conntrack(self, name: str) -> ConntrackOptions:
+        values = dict(self._mapping(name, ConntrackOptions._fields))
+        for key, value in values.items():
+            if key not in ("max_per_core", "min"):
+                if not isinstance(value, bool):
+                    raise StateError(f"{self.path}: {name}.{key}: {short_repr(value)} is neither true nor false")
+            elif str(value).isdecimal() and int(value) < 2 ** 31:
+                values[key] = int(value)
+            else:
+                raise StateError(f"{self.path}: {name}.{key}: {short_repr(value)} is not a number from 0 to "
+                                 f"{2 ** 31 - 1}")
+        return ConntrackOptions(**values)

@@ -16,7 +16,9 @@ _NEARLY_FULL = 90
 _SYSCTLS = ("net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")
 
 CONNTRACK_FULL = Code("conntrack-full", WARNING, f"the conntrack table is at least {_NEARLY_FULL} % full",
-                      "Raise conntrack.maxPerCore of kube-proxy, or find what opens so many connections")
+                      "Find what opens so many connections, or raise the limit: `conntrack.maxPerCore` of kube-proxy, "
+                      "`max_per_core` in `follow_conntrack`, or on a node without both "
+                      "[the sysctl](follow.md#connection-tracking)")
 
 
 def capacity_findings(sysctls: Mapping[str, str]) -> Iterator[Finding]:

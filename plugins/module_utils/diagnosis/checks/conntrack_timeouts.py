@@ -6,13 +6,11 @@
 from __future__ import annotations
 
 import json
-import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...cluster.kept_fields import PROXY_CONFIG_KEY
-from ...cluster.reduce import is_proxy_config
+from ...cluster.proxy_conntrack import conntrack_section, field_of, seconds_of, stored_configuration
 from ...finding import WARNING, Code, Finding
 from ...kube_proxy.detect.running import PROXY_ANSWERS
 from ...node_state.parts import sysctls
@@ -36,54 +34,28 @@ class _Timeout(NamedTuple):
     field: str
     protocol: str
     connections: str
-    #: With 0, kube-proxy leaves the sysctl as it is.
-    proxy_default: int
     kernel_default: int
 
 
 _TIMEOUTS = (
-    _Timeout(sysctls.TCP_ESTABLISHED_TIMEOUT, "tcpEstablishedTimeout", "tcp", "TCP connections", 86400, 432000),
-    _Timeout(sysctls.TCP_CLOSE_WAIT_TIMEOUT, "tcpCloseWaitTimeout", "tcp", "Half-closed TCP connections", 3600, 60),
-    _Timeout(sysctls.UDP_TIMEOUT, "udpTimeout", "udp", "New UDP flows", 0, 30),
-    _Timeout(sysctls.UDP_STREAM_TIMEOUT, "udpStreamTimeout", "udp", "UDP flows", 0, 120),
+    _Timeout(sysctls.TCP_ESTABLISHED_TIMEOUT, "tcpEstablishedTimeout", "tcp", "TCP connections", 432000),
+    _Timeout(sysctls.TCP_CLOSE_WAIT_TIMEOUT, "tcpCloseWaitTimeout", "tcp", "Half-closed TCP connections", 60),
+    _Timeout(sysctls.UDP_TIMEOUT, "udpTimeout", "udp", "New UDP flows", 30),
+    _Timeout(sysctls.UDP_STREAM_TIMEOUT, "udpStreamTimeout", "udp", "UDP flows", 120),
 )
-_UNITS = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
-_duration_parts = re.compile(r"(\d{1,12}(?:\.\d+)?)(h|ms|m|s)").findall
-
-
-def _field(section: Any, name: str) -> Any:
-    """Return a field of a configuration, or None. Older versions of kube-proxy capitalise the names."""
-    if not isinstance(section, Mapping):
-        return None
-    return next((value for key, value in section.items() if key.lower() == name.lower()), None)
 
 
 def _running_configuration(view: NodeView) -> Any:
     with suppress(ValueError, LookupError):
-        return _field(json.loads(view.state.read(PROXY_ANSWERS)["/configz"]), "kubeproxy.config.k8s.io")
+        return field_of(json.loads(view.state.read(PROXY_ANSWERS)["/configz"]), "kubeproxy.config.k8s.io")
     return None
-
-
-def _stored_configuration(view: NodeView) -> Any:
-    for item in filter(is_proxy_config, view.objects):
-        with suppress(ValueError, TypeError):
-            return json.loads(_field(item.get("data"), PROXY_CONFIG_KEY))
-    return None
-
-
-def _desired_seconds(configuration: Any, timeout: _Timeout) -> int:
-    section = _field(configuration, "conntrack") or _field(_field(configuration, "linux"), "conntrack")
-    duration = _field(section, timeout.field)
-    if duration is None:
-        return timeout.proxy_default
-    return int(sum(float(number) * _UNITS[unit] for number, unit in _duration_parts(str(duration))))
 
 
 def _causes(view: NodeView) -> Iterator[tuple[_Timeout, Cause]]:
     running = _running_configuration(view)
-    configuration = running or _stored_configuration(view)
+    configuration = running or stored_configuration(view.objects)
     for timeout in _TIMEOUTS:
-        value, desired = view.state.sysctl(timeout.path), _desired_seconds(configuration, timeout)
+        value, desired = view.state.sysctl(timeout.path), seconds_of(conntrack_section(configuration), timeout.field)
         if not value.isdigit():
             continue
         if int(value) >= desired:
