@@ -146,6 +146,13 @@ def _has_br_netfilter() -> bool:
     return _is_br_netfilter_loaded() or _current_value(_BRIDGE_CALLS[0]) is not None
 
 
+def switched_bridge_values(br_netfilter: bool, bridge_nf_call: bool) -> list[str]:
+    """Return the present values of the sysctls for bridges that these options switch on. A missing one is empty."""
+    if not _has_br_netfilter():
+        return [""] if br_netfilter and _can_load("br_netfilter") else []
+    return ["0"] if bridge_nf_call and "0" in map(_current_value, _BRIDGE_CALLS) else []
+
+
 def _is_br_netfilter_loaded() -> bool:
     """Return whether it is loaded as a module. One that is built into the kernel does not have this file."""
     return os.path.exists("/sys/module/br_netfilter/initstate")

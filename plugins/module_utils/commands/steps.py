@@ -26,7 +26,7 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import is_followed_node
 from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
-from ..reconcile.result import LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
+from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
 from ..state_dir import StateDir
 from ..system.localnet import BEFORE_RULES
 from .last_rules import TAKING_PORTS
@@ -54,6 +54,8 @@ def main() -> None:
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
+    if request and request.get("bridge_calls"):
+        run.find_cut_bridges(request["bridge_calls"])
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
               kube_proxy_mode=run.proxy_mode, warnings_before_write=run.warnings_before_write, outlook=outlook,
               locks_out=run.locks_out, other_guard=_other_guard(steps))
@@ -134,6 +136,17 @@ class _StepsRun:
         if len(edits) == 1 and request.get("is_summarised"):
             return self._outlook_of_one(changing[0], request)
         return outlook
+
+    def find_cut_bridges(self, variables: Mapping[str, bool]) -> None:
+        """Add what the sysctls of the run do to bridges. ``variables``: see ``switched_bridge_values``."""
+        from .prepare_node import switched_bridge_values
+        first = next((self.results[name] for name in MODULE_ORDER if name in self.results), None)
+        if first is not None and (values := switched_bridge_values(**variables)):
+            # On most nodes, the sysctls are on.
+            from ..node_state.from_kernel import KernelState
+            from .cut_bridges import cut_bridges
+            if cut := cut_bridges(KernelState(read_only=True), values):
+                first[CUT_BRIDGES] = {name: list(bridge) for name, bridge in cut.items()}
 
     def _complete(self, outlook: _Result | None) -> None:
         edits = edits_in(self.results)

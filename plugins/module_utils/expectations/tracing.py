@@ -11,6 +11,7 @@ from itertools import product
 
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, table_name
 from ..netfilter.sockets import Listener
 from ..trace.compare.surroundings import PodPlace
 from ..trace.evaluate.connection import Exchange, sender
@@ -45,6 +46,8 @@ from .results import Arrival, BothSides, Fate, Handover, Target, Way
 TIME_LIMIT = 60
 #: Felix knows no assumed link, and drops its packets in these chains.
 _DISPATCH_CHAINS = "-wl-dispatch"
+#: No pod of a node is behind its links of these kinds.
+_TUNNELS = (*OVERLAYS, "tun", "ppp")
 #: Up to so many receivers that a node treats alike are all followed to their nodes.
 _FEW_RECEIVERS = 8
 #: Packets as they enter the node, and the condition on which they do.
@@ -188,6 +191,8 @@ class FamilyTracer:
         way = way._replace(receivers=self._sample(branch.packets.destination), is_masqueraded=bool(branch.new_source),
                            source_reason=self._reasons[side].of_source(exchange),
                            reply_link=next((link for link in reply_links if link in self.rules.outer_links), ""))
+        if way.fate == Fate.PASSES and (astray := self._misses_own_pod(exchange)):
+            return way._replace(fate=astray.fate, reason=astray.reason)
         if exchange.request.is_local:
             return way._replace(is_local=True, has_listener=self._has_listener(branch.packets))
         route = branch.route or NO_ROUTE
@@ -195,6 +200,20 @@ class FamilyTracer:
         if not is_own_pod and route.interfaces and route.interfaces[0] in self.rules.outer_links:
             return self._leaving(side, branch, way)
         return way
+
+    def _misses_own_pod(self, exchange: Exchange) -> Way | None:
+        """Return the fate of requests or replies for a pod of this node whose route leads to another host."""
+        for end, fate, subject in ((exchange.request, Fate.ASTRAY, "it"),
+                                   (exchange.later[0], Fate.UNANSWERED, "replies")):
+            route, receivers = end.branch.route or NO_ROUTE, end.branch.packets.destination
+            link = next((name for name in route.interfaces if name in self.rules.outer_links), "")
+            if not link or subtract(receivers, self._own_pods):
+                continue
+            # Pods can be on a bridge that is also the uplink.
+            if route.gateway or route.network.endswith("/0") or self.rules.routing.links[link].kind in _TUNNELS:
+                table = "" if route.table == MAIN_TABLE else f" of table {table_name(route.table)}"
+                return Way(fate, f"the route to {route.network}{table} sends {subject} to {link}, and not to the pod")
+        return None
 
     def _fate(self, side: RuleSet, exchange: Exchange) -> Way:
         branch, packets = exchange.request.branch, exchange.request.branch.packets

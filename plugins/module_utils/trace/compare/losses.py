@@ -72,7 +72,8 @@ class Failure(TextEnum):
     NO_POD = "no-pod"
     #: They get a source address that the node does not have, so the replies go elsewhere.
     FOREIGN_SOURCE = "foreign-source"
-    #: A process of the node listens on their address and port, and no longer gets them. See ``host_ports.py``.
+    #: A process of the node listens on their address and port, or another program leads them to a container, and
+    #: that no longer gets them. See ``host_ports.py`` and ``foreign_ports.py``.
     DISPLACED = "displaced"
 
 

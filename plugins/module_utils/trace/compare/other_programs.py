@@ -35,7 +35,7 @@ class OtherPrograms:
     """One address family. Methods raise ``NetfilterError`` if the budget is used up."""
 
     def __init__(self, rules: RulesChange) -> None:
-        self._compared, self._summaries = rules, Summaries(Budget(MOST_STEPS))
+        self.compared, self._summaries = rules, Summaries(Budget(MOST_STEPS))
         self._read_error = ""
         #: Why a change may have a loss that ``corrected`` has not found; usually empty.
         self.unfinished = ""
@@ -43,7 +43,7 @@ class OtherPrograms:
     @cached_property
     def rules(self) -> RulesChange:
         """The compared rules, and the tables of other programs."""
-        rules = self._compared
+        rules = self.compared
         try:
             if tables := rules.other_tables():
                 before, after = (side.with_tables({**tables, **side.tables}) for side in (rules.before, rules.after))
@@ -57,7 +57,7 @@ class OtherPrograms:
         old, new = ({(outcome.address, outcome.port) for outcome in shares if outcome.address}
                     for shares in (change.before, change.after))
         if old and new and old != new:
-            if self.rules is not self._compared:
+            if self.rules is not self.compared:
                 return self._with_stops(change)
             if self._read_error and new - old:
                 self.unfinished = f"a table of another program may stop the way to a new endpoint: {self._read_error}"
@@ -87,7 +87,7 @@ class OtherPrograms:
         if not any(_translates_source(rule) for name, model in self.rules.after.models.items() if name != "kube-proxy"
                    for chain, texts in model.chains.items() if not _is_own_chain(chain) for rule in texts):
             return []
-        around = self._compared.surroundings
+        around = self.compared.surroundings
         links = {interface_names(name) for route in around.all_routes for name in route.interfaces}
         return sorted(link for link in links if intersect(link, around.exits))
 
@@ -100,5 +100,5 @@ class OtherPrograms:
         links = [link for link in self._exits if any(self._classes(change, packets._replace(out_interface=link)))]
         if links == self._exits:
             return [change]
-        reached = intersect(packets.destination, self._compared.surroundings.behind(union(links)))
+        reached = intersect(packets.destination, self.compared.surroundings.behind(union(links)))
         return [change.restrict(DESTINATION, reached)] if reached else []

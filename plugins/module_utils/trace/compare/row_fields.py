@@ -113,6 +113,9 @@ def _reason(row: Row, content: RowContent) -> str:
     lost = [part for part, _from_node in content.failing if part.is_loss]
     if not lost:
         return ""
+    if lost[0].failure == Failure.DISPLACED:
+        targets = sorted({port.target for change in content.changes for port in comparison.taken_ports(change)})
+        return f"another program leads this port to {', '.join(targets)}" if targets else ""
     change = next(change for change in content.changes if lost[0] in comparison.failing_parts(change, row.service))
     whole = lost[0]._replace(clients=union(part.clients for part in lost), hosts=union(part.hosts for part in lost))
     return comparison.reasons.reason(comparison.destinations.without_frontends(change, row.service), whole, row.service)

@@ -20,9 +20,10 @@ from .classes import Outcome, Shares, differs_for_others
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
 from .effects import Effect, effects, result_of
+from .foreign_ports import ForeignPorts, TakenPort
 from .host_ports import displaced_parts
 from .interface_filter import FilterChange, on_exits
-from .losses import LossJudge, Part
+from .losses import Failure, LossJudge, Part
 from .other_networks import OtherNetworks
 from .other_programs import OtherPrograms
 from .outcomes import Side, as_masquerading
@@ -101,6 +102,7 @@ class FamilyComparison:
         self.other_networks = OtherNetworks(rules, self.trace)
         self.lifts = LiftJudge(rules, self.destinations, service_of, self.trace)
         self.remote_pods = RemotePods(rules, self.destinations, self.trace)
+        self._foreign_ports = ForeignPorts(self.others, self.trace)
 
     @cached_property
     def reasons(self) -> LossReasons:
@@ -125,7 +127,15 @@ class FamilyComparison:
 
     def failing_parts(self, change: TrafficChange, service: str) -> list[Part]:
         """Return the connections that fail after a change."""
-        return [*displaced_parts(change, self.rules), *self.judge.failing_parts(change, service)]
+        taken = [Part(port.clients, port.addresses, Failure.DISPLACED, True) for port in self.taken_ports(change)]
+        return [*displaced_parts(change, self.rules), *taken, *self.judge.failing_parts(change, service)]
+
+    def taken_ports(self, change: TrafficChange) -> list[TakenPort]:
+        """Return the connections that another program has led to a container before a change, and no longer does."""
+        # The search for a lockout follows such rules itself.
+        if self.rules.follows_redirects:
+            return []
+        return list(self._foreign_ports.taken_by(change, self.rules.before.local))
 
     def content(self, row: Row, changes: Sequence[TrafficChange]) -> RowContent:
         """Return the changes of a row with their failures."""

@@ -86,6 +86,8 @@ class HostEvidence(NamedTuple):
     is_retired: bool = False
     #: See ``ModuleResult.lockouts``.
     lockouts: Mapping[str, str] = {}
+    #: See ``ModuleResult.cut_bridges``.
+    cut_bridges: Mapping[str, Sequence[Any]] = {}
     #: A real run writes the hosts with a lower number before it reads this one.
     turn: int = 0
 
@@ -103,7 +105,8 @@ class HostEvidence(NamedTuple):
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
         return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
-                   node_port_options, joint.paths, is_retired(modules), _lockouts(modules))
+                   node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
+                   {name: cut for module in modules for name, cut in module.cut_bridges.items()})
 
 
 def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:

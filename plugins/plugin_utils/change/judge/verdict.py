@@ -78,6 +78,8 @@ class Harm(NamedTuple):
     is_shown: bool = True
     #: The result for an expectation that the run breaks.
     broken: ExpectationResult | None = None
+    #: Whether the subject is a bridge that a sysctl of the run cuts off.
+    is_of_bridge: bool = False
 
     @property
     def names(self) -> set[str]:
@@ -223,6 +225,8 @@ def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
     yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
     for subject, reason in evidence.lockouts.items():
         yield Harm(Risk.UNKNOWN if subject == UNKNOWN_LOCKOUT else Risk.LOSS, subject, (), reason)
+    for bridge, (reason, is_certain) in evidence.cut_bridges.items():
+        yield Harm(Risk.LOSS if is_certain else Risk.UNKNOWN, bridge, reason=reason, is_of_bridge=True)
     # A gap can hide any effect of any subject.
     yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):

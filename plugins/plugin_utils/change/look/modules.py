@@ -140,18 +140,24 @@ class NodeModules:
         """Return whether the run has all modules and steps that the variables give the node."""
         return True
 
+    def _prepares(self) -> bool:
+        return self._is_whole() and needs_prerequisites(self.variables)
+
     def _outlook_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         if any(arguments.get("saves") for arguments in sent.values()):
             return None
+        bridge_calls = {name: self.variables.is_on(f"prerequisites_{name}", True)
+                        for name in (("br_netfilter", "bridge_nf_call") if self._prepares() else ())}
         return {"compares_all": self.needs_verdict, "expectations": self.expectation_request(sent),
+                "bridge_calls": bridge_calls,
                 "is_summarised": self.record.stage == ReviewStage.OPEN, "is_pinned": self._demands.is_pinned}
 
     def expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         """Return what the node needs to look up the expectations. ``sent``: the arguments of each module."""
         if not self.traces_paths or not sent:
             return None
-        prepares = self._is_whole() and needs_prerequisites(self.variables)
-        request = self._export.request(self.expectations, self.other_expectations, sent, prepares, self._is_whole())
+        request = self._export.request(self.expectations, self.other_expectations, sent, self._prepares(),
+                                       self._is_whole())
         return {**request, "counts_triable": self.counts_triable}
 
     def _with_contradictions(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:

@@ -135,7 +135,7 @@ def _text(phrase: _Phrase, targets: Sequence[str], rows: Sequence[CausedChange])
         senders = join_names(change.subject.removesuffix(f" to {change.destination}") for change in changes)
         return f"{senders} to {join_names(change.destination for change in changes)}: {phrase.text}"
     named = _named(targets, rows, phrase.is_loss)
-    if changes[0].node_addresses and not changes[0].host_ports:
+    if changes[0].node_addresses and changes[0].failure != Failure.DISPLACED:
         return f"{phrase.text} on {_addresses(changes)}: {named}"
     return f"{named} from {clients}: {phrase.text}" if phrase.has_clients else f"{named}: {phrase.text}"
 
@@ -166,7 +166,7 @@ def _targets(change: Change, names_service: bool) -> list[str]:
         return [f"{change.service_name} {change.destination}" if names_service else change.destination]
     protocol = "" if change.protocol == "tcp" else f"/{change.protocol}"
     port = f"{change.port}{protocol}{_mark(str(change.port), change)}"
-    if change.node_addresses and not change.host_ports:
+    if change.node_addresses and change.failure != Failure.DISPLACED:
         return [f"{change.service_name} {port}"]
     frontends = [f"{f'[{address}]' if ':' in address else address}:{port}{_mark(address, change)}"
                  for address in change.node_addresses or change.addresses]
@@ -198,6 +198,8 @@ def _phrases(change: Change, without: Collection[str]) -> list[tuple[str, bool]]
     """Return what happens, and whether the line must name the clients."""
     if change.host_ports:
         return [(f"a process of the node loses port {join_first(change.host_ports, MAX_TARGETS)}", False)]
+    if change.failure == Failure.DISPLACED:
+        return [(f"{change.reason}, which no longer gets the connections", False)]
     if change.node_addresses:
         return [("node ports open" if any(outcome.endpoint for outcome in change.after) else "node ports close", False)]
     if change.frontend in (FrontendChange.ADDED, FrontendChange.REMOVED):

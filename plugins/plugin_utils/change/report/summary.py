@@ -199,7 +199,11 @@ def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entr
             shown[subject].update(entry.hosts)
     for harm in verdict.harms:
         has_own_entry = harm.remark or harm.broken
-        if harm.risk == Risk.LOSS and not has_own_entry and not shown[harm.subject].issuperset(harm.hosts):
+        if harm.is_of_bridge:
+            is_loss = harm.risk == Risk.LOSS
+            yield Entry(EntryKind.OPTION if is_loss else EntryKind.UNKNOWN, f"bridge {harm.subject}", harm.hosts,
+                        is_loss=is_loss, subjects=[harm.subject], effects=[EffectLine(harm.reason, is_loss)])
+        elif harm.risk == Risk.LOSS and not has_own_entry and not shown[harm.subject].issuperset(harm.hosts):
             yield Entry(EntryKind.UNKNOWN, harm.subject, harm.hosts, is_loss=True, subjects=[harm.subject],
                         effects=[EffectLine(first_of(harm_texts([harm]), "; "), True)])
 

@@ -19,6 +19,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import STOPS_ROLE
+from ....module_utils.reconcile.result import CUT_BRIDGES
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
 from ...common.runtime.private_names import play_id, task_of
@@ -121,7 +122,7 @@ class HostReview:
             GUARDED_BY_OTHERS.add(self._host)
         elif results:
             GUARDED_BY_OTHERS.discard(self._host)
-        has_work = any(result.get("changed") or result.get("failed") for result in results)
+        has_work = any(result.get("changed") or result.get("failed") or CUT_BRIDGES in result for result in results)
         return has_work or not record.has_looked or (role.counts_triable and record.sets_sysctls)
 
     def _seeks_lockouts(self, role: RoleSteps) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from ....module_utils.reconcile.result import LOCKOUTS
+from ....module_utils.reconcile.result import CUT_BRIDGES, LOCKOUTS
 from ...common.report.values import first_of
 from ..judge.verdict import Verdict, judge
 from ..look.modules import NodeModules
@@ -23,7 +23,8 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
     """Like :func:`check_node`, for a node whose batch begins. Judge it alone, and approve it unless it is refused."""
     plan, failure = check_node(modules, window)
     locks_out = any(result.get(LOCKOUTS) for result in plan.results.values())
-    if not failure and plan.changes_rules and (modules.needs_verdict or window.compares_losses or locks_out):
+    has_effects = plan.changes_rules or any(CUT_BRIDGES in result for result in plan.results.values())
+    if not failure and has_effects and (modules.needs_verdict or window.compares_losses or locks_out):
         record = plan.record(modules.host, modules.gate, window.shown_losses(modules.host))
         verdict = judge_alone(record, modules.variables.get("ansible_play_hosts_all"))
         with ReviewStore.locked() as store:

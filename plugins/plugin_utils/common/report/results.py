@@ -19,6 +19,7 @@ from ....module_utils.finding import ERROR, NOTE, Code
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX
 from ....module_utils.reconcile.result import (
     CAUSES,
+    CUT_BRIDGES,
     HELD_ADDRESSES,
     LEFT_NODES,
     LOCKOUTS,
@@ -92,7 +93,7 @@ def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
-               LOCKOUTS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE)
+               LOCKOUTS, CUT_BRIDGES, OWN_SHA256, OLDER_OBJECTS, OBSTACLE)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
