@@ -1,6 +1,6 @@
 ---
 - name: Converge
-  hosts: nodes
+  hosts: nodes:!node-3
   vars:
     cluster: cluster.yml
   tasks:

@@ -3,7 +3,7 @@
   ansible.builtin.import_playbook: ../shared/prepare.yml
 
 - name: Prepare the firewalls
-  hosts: nodes
+  hosts: nodes:!node-3
   tasks:
     - name: Start firewalld on node-1 and ufw on node-2
       ansible.builtin.include_tasks: "tasks/{{ {'1': 'firewalld', '2': 'ufw'}[node_number | string] }}.yml"

@@ -1,6 +1,6 @@
 ---
 - name: Reload the firewalls
-  hosts: nodes
+  hosts: nodes:!node-3
   tasks:
     - name: Reload firewalld, which flushes all tables
       ansible.builtin.command:
@@ -31,7 +31,7 @@
     checks: "{{ checks_flushed }}"
 
 - name: Heal
-  hosts: nodes
+  hosts: nodes:!node-3
   tasks:
     - name: Run the node agent
       ansible.builtin.command:

@@ -1,6 +1,6 @@
 ---
 - name: Remove
-  hosts: nodes
+  hosts: nodes:!node-3
   module_defaults:
     group/metal.nodenet.nodenet:
       state: absent

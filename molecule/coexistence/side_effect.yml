@@ -1,6 +1,6 @@
 ---
 - name: Apply a changed cluster, with rules of other programs before and after our jumps
-  hosts: nodes
+  hosts: nodes:!node-3
   vars:
     cluster: cluster-changed.yml
   tasks:

@@ -60,3 +60,21 @@ checks_flushed:
      no_reply: true}
   - {name: node port behind ufw, from: client, source: 192.0.2.100,
      to: tcp 172.18.0.12 30080, times: 5, replies_from: [web-2-1]}
+
+# With node-3, whose firewalls have their default settings.
+checks_default_services:
+  - {name: node port, from: client, source: 192.0.2.100,
+     to: tcp 172.18.0.13 30080, times: 5, client_addresses: [172.18.0.13]}
+  - {name: node port (IPv6), from: client, source: "2001:db8::100",
+     to: "tcp fd00:172:18::13 30080", times: 5, client_addresses: ["fd00:172:18::13"]}
+  - {name: cluster IP, from: node-3/api-3, to: tcp 10.96.0.80 80, times: 5, client_addresses: [10.244.3.13]}
+
+checks_default_blocked:
+  - {name: destination outside of the cluster, from: node-3/api-3, to: tcp 192.0.2.100 8080, rejected: true}
+
+checks_default_pods:
+  - {name: destination outside of the cluster, from: node-3/api-3,
+     to: tcp 192.0.2.100 8080, times: 5, replies_from: [client], client_addresses: [172.18.0.13]}
+  - {name: destination outside of the cluster (IPv6), from: node-3/api-3,
+     to: "tcp 2001:db8::100 8080", times: 5, replies_from: [client], client_addresses: ["fd00:172:18::13"]}
+  - {name: pod of another node, from: node-2/api-2, to: tcp 10.244.3.11 8080, times: 5, replies_from: [web-3-1]}

@@ -1,0 +1,88 @@
+---
+- name: Write the first rules beside firewalld with its default backend, nftables
+  hosts: node-3
+  tasks:
+    - name: Check that firewalld has its own table
+      ansible.builtin.command:
+        argv: [nft, list, table, inet, firewalld]
+      changed_when: false
+
+    - name: Review
+      ansible.builtin.include_tasks: ../shared/tasks/run_playbook.yml
+      vars:
+        playbook: plan
+        playbook_vars: vars/plan.yml
+
+    - name: Check that the review names firewalld as the reason against the expectation
+      ansible.builtin.assert:
+        that: ["'UNMET' in playbook_run.stdout", "'inet firewalld' in playbook_run.stdout"]
+        quiet: true
+
+    - name: Write
+      ansible.builtin.include_role:
+        name: metal.nodenet.node
+
+- name: Test that firewalld passes Services, and stops pods
+  ansible.builtin.import_playbook: ../shared/test_traffic.yml
+  vars:
+    checks: "{{ checks_default_services + checks_default_blocked }}"
+
+- name: Configure firewalld as the manual says, which ends with a reload
+  hosts: node-3
+  tasks:
+    - name: Stop healing, which could hide a flush
+      ansible.builtin.systemd_service:
+        name: nodenet-heal.timer
+        state: stopped
+
+    - name: Configure firewalld
+      ansible.builtin.include_tasks: tasks/manual.yml
+      vars:
+        program: firewall-cmd
+
+    - name: Review
+      ansible.builtin.include_tasks: ../shared/tasks/run_playbook.yml
+      vars:
+        playbook: plan
+        playbook_vars: vars/plan.yml
+
+    - name: Check that the expectation is met
+      ansible.builtin.assert:
+        that: "'1 expectation: 1 met' in playbook_run.stdout"
+        quiet: true
+
+- name: Test traffic after the reload
+  ansible.builtin.import_playbook: ../shared/test_traffic.yml
+  vars:
+    checks: "{{ checks_default_services + checks_default_pods }}"
+
+- name: Restart firewalld
+  hosts: node-3
+  tasks:
+    - name: Restart firewalld, and wait until it has its rules
+      ansible.builtin.command:
+        argv: [sh, -ec, systemctl restart firewalld; firewall-cmd --state]
+      changed_when: true
+
+- name: Test traffic after the restart
+  ansible.builtin.import_playbook: ../shared/test_traffic.yml
+  vars:
+    checks: "{{ checks_default_services + checks_default_pods }}"
+
+- name: Replace firewalld by ufw, configured as the manual says
+  hosts: node-3
+  tasks:
+    - name: Stop firewalld, and start ufw
+      ansible.builtin.command:
+        argv: [sh, -ec, systemctl stop firewalld; ufw --force enable]
+      changed_when: true
+
+    - name: Configure ufw
+      ansible.builtin.include_tasks: tasks/manual.yml
+      vars:
+        program: ufw
+
+- name: Test traffic with ufw
+  ansible.builtin.import_playbook: ../shared/test_traffic.yml
+  vars:
+    checks: "{{ checks_default_services + checks_default_pods }}"
