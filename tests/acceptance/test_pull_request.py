@@ -78,7 +78,7 @@ class PullRequest:
         commit(self.origin)
         git(self.origin, "checkout", "--quiet", "-b", "change")
 
-    def push(self, files, message="Change the files", succeeds=True):
+    def push(self, files, message="Change the files", succeeds=True, **of_job):
         """Run the job for a new commit, and return review.md."""
         write_files(self.origin, files)
         git(self.origin, "add", "--all")
@@ -90,7 +90,7 @@ class PullRequest:
         before, job = self._files(), Job(self.clone, self._ci, "molecule")
         of_runner = {"github": {"GITHUB_BASE_REF": "main"},
                      "gitlab": {"CI_DEFAULT_BRANCH": "main", "CI_COMMIT_BRANCH": "change"}}
-        self.output = job.run(succeeds, **of_runner[self._ci])
+        self.output = job.run(succeeds, **of_runner[self._ci], **of_job)
         junit, page, review = job.artifacts()
         assert {path for path, _content in self._files() ^ before} == {junit, page, review}
         assert self._ci != "github" or job.summary.read_text() == review.read_text()
@@ -114,7 +114,11 @@ def test_losses_fail_until_a_commit_accepts_them(tmp_path, archives, ci, playboo
     assert shown and shown in request.output
     assert "```diff" in review and "No container stands for node" in review and "UNMET" not in request.output
     assert request.case.find("failure") is not None
-    assert "accepted" in request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0]}").lower()
+    assert "The review refuses this change, because it has losses" in review
+    review = request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0]}")
+    assert "losses, which are all accepted" in review and "Verify has passed" in review
+    assert "losses, which are all accepted" in request.output.rpartition("Tested on")[2]
+    assert "nodenet_plan=" not in request.output
     assert request.case.find("failure") is None
 
 
@@ -131,6 +135,32 @@ def test_a_base_whose_firewall_flushes_the_rules_can_be_repaired(tmp_path, archi
     request = PullRequest(tmp_path, archives, "github", {
         "site.yml": [{**PLAY, "roles": ["example.wall", "metal.nodenet.node"]}],
         "molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}})
-    review = request.push({"site.yml": SITE})
+    assert "Accept-Loss: no-review" in request.push({"site.yml": SITE}, succeeds=False)
+    review = request.push({}, "Repair\n\nAccept-Loss: no-review")
     assert "cannot converge" in review and "has flushed rules" in review and "example.wall : reload" in review
     assert request.case.find("skipped") is not None and "Tested on node1" in request.output
+
+
+def test_a_dropped_role_hides_no_loss_and_gitlab_compares_with_the_target_of_its_request(tmp_path, archives):
+    request = PullRequest(tmp_path, archives, "gitlab", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}})
+    write_files(request.origin, cluster(services=["web", "cart", "shop"]))
+    commit(request.origin, "refs/heads/release")
+    git(request.origin, "commit", "--quiet", "--allow-empty", "--message=Stands for GitLab's merge")
+    git(request.origin, "update-ref", "refs/merge-requests/7/merge", "HEAD")
+    collections = [{"name": str(next(archives.glob("metal-*"))), "type": "file", "version": "*"}]
+    review = request.push({**cluster(), "site.yml": SITE[1:], "requirements.yml": {"collections": collections}},
+                          succeeds=False, CI_OPEN_MERGE_REQUESTS="group/project!7")
+    assert re.search("Loss:.*default/shop", review) and "another version of metal.nodenet" in review
+
+
+def test_the_review_names_a_host_that_leaves_weaker_checks_other_tasks_and_a_failed_verify(tmp_path, archives):
+    request = PullRequest(tmp_path, archives, "github", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 2}})
+    wall = {"name": "Close a port", "iptables": {"table": "raw", "chain": "PREROUTING", "protocol": "tcp",
+                                                 "destination_port": "30080", "jump": "DROP"}}
+    review = request.push({"site.yml": [{**SITE[1], "hosts": "nodes:!node2", "pre_tasks": [wall]}],
+                           "group_vars/all.yml": {**VARIABLES, "node_refuse": [], "node_expect": []}}, succeeds=False)
+    for text in ("no longer writes to node2", "Accept-Loss: node2", "no longer refuses losses", "Close a port",
+                 "removes or edits the expectation pods to default/web", "Verify has not run"):
+        assert text in review
+    review = request.push({}, "Accept\n\nAccept-Loss: node2", succeeds=False)
+    assert "This is accepted" in review and "Verify has failed" in review and "FAILED on node1" in review

@@ -46,9 +46,25 @@ jobs:
           case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
           if [ -n "$target" ] && [ "$target" != "${CI_COMMIT_BRANCH:-}" ]; then
             export NODENET_BASE
-            if ! NODENET_BASE=$(git merge-base HEAD "refs/remotes/origin/$target"); then
+            reference=refs/remotes/origin/$target
+            # GitLab tells a branch pipeline only the number of its merge request.
+            if [ -n "${CI_COMMIT_BRANCH:-}" ] && [ -n "${CI_OPEN_MERGE_REQUESTS:-}" ]; then
+              request=${CI_OPEN_MERGE_REQUESTS%%,*}
+              if git fetch --quiet origin "refs/merge-requests/${request##*!}/merge"; then
+                reference=FETCH_HEAD^
+              else
+                echo "The target of $request is unknown, so the base is the branch $target." >&2
+              fi
+            fi
+            if ! NODENET_BASE=$(git merge-base HEAD "$reference"); then
               echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2
               exit 1
+            fi
+            # Only the base finds the roles in this directory. If one is missing, the scenario says so.
+            if ! git diff --quiet "$NODENET_BASE" -- requirements.yml &&
+              git show "$NODENET_BASE:./requirements.yml" >"$secrets/requirements.yml"; then
+              ANSIBLE_ROLES_PATH="$ANSIBLE_ROLES_PATH/.base" \
+                ansible-galaxy role install --force --ignore-errors -r "$secrets/requirements.yml" || true
             fi
           fi
           ansible=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_ROLES_PATH,ANSIBLE_VAULT_PASSWORD_FILE

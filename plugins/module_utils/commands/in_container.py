@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """What a user's Molecule scenario asks about the rules of a container. The answer is JSON.
 
-``flushed`` lists what is missing of the rules that the modules have written last. ``trace`` reads connections as
+``written`` lists the modules that have rules, and ``flushed`` what is missing of these. ``trace`` reads connections as
 ``[SOURCE, PROTOCOL, ADDRESS, PORT]``, and returns the ends of each.
 """
 
@@ -60,6 +60,11 @@ def flushed() -> list[str]:
     return missing
 
 
+def written() -> list[str]:
+    """Return the modules whose last run has left rules."""
+    return [name for name in MODULE_ORDER if recorded_params(name)]
+
+
 def traces(connections: Iterable[Sequence[Any]]) -> Iterator[list[TracedEnd]]:
     """Yield the ends of each connection, as far as they are known. An empty source stands for the node."""
     rules_of = lru_cache(partial(read_all_rules, KernelState(read_only=True)))
@@ -83,4 +88,5 @@ def _end_of(rules: RuleSet, exchange: Exchange) -> TracedEnd:
 
 
 if __name__ == "__main__":
-    json.dump(flushed() if sys.argv[1] == "flushed" else list(traces(json.load(sys.stdin))), sys.stdout)
+    without_input = {"flushed": flushed, "written": written}.get(sys.argv[1])
+    json.dump(without_input() if without_input else list(traces(json.load(sys.stdin))), sys.stdout)

@@ -8,19 +8,26 @@ from __future__ import annotations
 import os
 import re
 import shutil
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
+import yaml
+
+from ...module_utils.cluster.lenient import list_or_empty, value_at
 from ...module_utils.messages import printable, short_repr
 from .checkout import Checkout
-from .settings import Settings, read_settings
+from .settings import ScenarioError, Settings, read_settings
 
 BASE = "NODENET_BASE"
 #: With other values, git would start programs of the repository, or write to it.
 _GIT = ("git", "--no-optional-locks", "-c", "core.hooksPath=/dev/null", "-c", "core.fsmonitor=false",
         "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false")
 _SUBMODULE = "160000"
+#: In each directory of roles, the CI job installs those of the base's requirements.yml here.
+_OWN_ROLES = ".base"
+_WRITING = r"metal\.nodenet\.(node|kube_nat|calico_nat|kube_nat_chains|calico_masq|floating_ip|service_loop_block)\b"
 _trailers = re.compile(r"(?im)^[ \t]*Accept-Loss:(.*)$").findall
 
 
@@ -29,9 +36,12 @@ class BaseCheckout(Checkout):
 
     def __init__(self, head: Checkout, revision: str) -> None:
         self._head = head
-        self.commit = head.run(
+        self.commit = named = head.run(
             [*_GIT, "rev-parse", "--verify", "--end-of-options", f"{revision}^{{commit}}"],
             f"{BASE}: {short_repr(revision)} is not a commit of this repository. A shallow clone may lack it").strip()
+        # A branch that is behind has not removed what the revision has gained. A shallow clone may lack their history.
+        with suppress(ScenarioError):
+            self.commit = self._git(head.project, "merge-base", named, "HEAD").strip()
         self._top = Path(self._git(head.project, "rev-parse", "--show-toplevel").rstrip("\n"))
         work = head.work / "base"
         self._copy = work / "repository"
@@ -41,6 +51,33 @@ class BaseCheckout(Checkout):
         """Return the names in the trailers of the commits since the base."""
         log = self._git(self._top, "log", "--format=%B", f"{self.commit}..HEAD", "--")
         return [printable(name.strip()) for trailer in _trailers(log) for name in trailer.split(",") if name.strip()]
+
+    def is_before_first_use(self) -> bool:
+        """Return whether the change adds the scenario, or the first role or module that writes rules."""
+        scenario = self._head.settings_file.resolve()
+        if scenario.is_relative_to(self._top) and not self._git(self._top, "ls-tree", self.commit, "--", str(scenario)):
+            return True
+        return bool(self._head.settings.playbook) and self._writes_rules() and not self._writes_rules(self.commit)
+
+    def _writes_rules(self, *revision: str) -> bool:
+        # Without a match, git fails.
+        with suppress(ScenarioError):
+            return bool(self._git(self._top, "grep", "-lE", _WRITING, *revision, "--", "*.yml", "*.yaml"))
+        return False
+
+    def has_other_collection(self) -> bool:
+        """Return whether the change installs another version of this collection."""
+        names = self._git(self._top, "diff", "--name-only", "-z", self.commit, "--", "*metal-nodenet*",
+                          "*ansible_collections/metal/nodenet*", "*requirements.y*ml").split("\0")
+        return any(not Path(name).stem.endswith("requirements") or self._requirement(name, is_base=True)
+                   != self._requirement(name, is_base=False) for name in filter(None, names))
+
+    def _requirement(self, name: str, is_base: bool) -> list[str]:
+        """Return the entries for this collection in a file of requirements."""
+        with suppress(OSError, ValueError, yaml.YAMLError):
+            content = yaml.safe_load(((self._copy if is_base else self._top) / name).read_text(encoding="utf-8"))
+            return [str(entry) for entry in list_or_empty(value_at(content, "collections")) if "nodenet" in str(entry)]
+        return []
 
     def copy(self) -> None:
         """Write its files. Those that git ignores belong to no revision, so the copy links to them."""
@@ -75,7 +112,9 @@ class BaseCheckout(Checkout):
         for name in ("ANSIBLE_ROLES_PATH", "ANSIBLE_COLLECTIONS_PATH"):
             if name in variables:
                 own = [str(self._in_copy(Path(path))) for path in variables[name].split(os.pathsep)]
-                variables[name] = os.pathsep.join([*own, self._head.search_paths.get(name, variables[name])])
+                shared = self._head.search_paths.get(name, variables[name]).split(os.pathsep)
+                installed = [str(path) for folder in shared if (path := Path(folder, _OWN_ROLES)).is_dir()]
+                variables[name] = os.pathsep.join([*installed, *own, *shared])
         return variables
 
     def as_in_head(self, text: str) -> str:

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Collection, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks
 from .export import Export
@@ -33,6 +35,9 @@ class EarlierNode(NamedTuple):
     nat_address: str
     #: The variables with expectations.
     lists: Sequence[str]
+    #: The texts of its expectations, and the effects that it refuses.
+    expectations: Sequence[str] = ()
+    refused: Sequence[str] = ()
 
     @classmethod
     def of(cls, export: Export, node: Node) -> EarlierNode:
@@ -44,7 +49,8 @@ class EarlierNode(NamedTuple):
                   for name, given in values.items()}
         pods = [pod for pod, name in export.layout.node_by_pod.items() if name == node.name]
         return cls(node.host, node.gets_rules, hashes, floating_ips, [*floating_ips.values(), *pods[:_MOST_PODS]],
-                   calico.nat_address(), parts_of(EXPECT, node.variables))
+                   calico.nat_address(), parts_of(EXPECT, node.variables),
+                   [entry.text for entry in node.expectations], node.refused)
 
 
 def changes_of(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> dict[str, str]:
@@ -57,6 +63,17 @@ def changes_of(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earlier
                 differences := earlier[name].hashes.items() ^ node.hashes.items()):
             changes[node.host] = json.dumps(sorted(differences))
     return changes
+
+
+def weaker_checks(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> Iterator[str]:
+    """Yield a sentence for each expectation and each refusal that the change takes from hosts."""
+    hosts = defaultdict(list)
+    for old, new in ((earlier[name], node) for name, node in present.items() if name in earlier):
+        for text in (text for text in old.expectations if text not in new.expectations):
+            hosts[f"removes or edits the expectation {text}"].append(new.host)
+        for effect in (effect for effect in old.refused if effect not in new.refused):
+            hosts[f"no longer refuses {effect}"].append(new.host)
+    return (f"The change {text} on {compact_hosts(names)}" for text, names in hosts.items())
 
 
 def unseen_moves(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode],

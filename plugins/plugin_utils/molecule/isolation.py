@@ -35,8 +35,6 @@ _KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "A
 #: The settings that say where the repository has its code, each with its usual directory.
 _SEARCH_PATHS = {"roles_path": "roles", **{name: name for name in (
     "library", "module_utils", "action_plugins", "filter_plugins", "lookup_plugins", "test_plugins", "vars_plugins")}}
-#: Seconds for a task of the user's playbook. The playbooks of the collection have their own limit.
-_TASK_TIME_LIMIT = 1800
 _NO_TEST_TAGS = ("molecule-notest", "notest")
 #: Variables of the user that describe real machines, or that protect real traffic. docs/molecule.md lists them.
 _REPLACED: dict[str, Any] = {
@@ -69,7 +67,6 @@ def repository_environment(project: Path, settings: Settings) -> dict[str, str]:
     """Return the variables with which Ansible runs the repository's playbook and roles. Raises ``ValueError``."""
     variables = {"ANSIBLE_GATHERING": "implicit"}
     if settings.playbook:
-        variables["ANSIBLE_TASK_TIMEOUT"] = str(_TASK_TIME_LIMIT)
         # One playbook can serve inventories with different groups.
         variables["ANSIBLE_HOST_PATTERN_MISMATCH"] = "warning"
         variables["ANSIBLE_COLLECTIONS_PATH"] = os.pathsep.join(
@@ -78,7 +75,7 @@ def repository_environment(project: Path, settings: Settings) -> dict[str, str]:
         name = f"ANSIBLE_{key.upper()}"
         paths = [*os.environ.get(name, "").split(os.pathsep),
                  *configured_paths(project / "ansible.cfg", key, os.pathsep),
-                 str(Path(settings.playbook).parent / usual), *C.config.get_config_value(_config_name(key))]
+                 str(Path(settings.playbook).parent / usual), *getattr(C, _config_name(key))]
         variables[name] = os.pathsep.join(str(project / os.path.expanduser(os.path.expandvars(path)))
                                           for path in paths if path)
     return variables

@@ -15,12 +15,15 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.cluster.fields import is_name
+from ...module_utils.cluster.lenient import list_or_empty
 from ...module_utils.expectations.expectation import Expectation
 from ...module_utils.expectations.layout import is_within, valid_networks
 from ...module_utils.messages import short_repr
+from ..change.judge.gate import REFUSING
 from ..common.variables.expect_variables import read_expectations
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
+from .variables import TRAITS
 
 
 @dataclass
@@ -60,6 +63,13 @@ class Node:
         """The entries of ``node_expect``, which ``variable_problems`` has checked."""
         return read_expectations(self.variables, self.variables.get)
 
+    @property
+    def refused(self) -> list[str]:
+        """What the variables of the inventory and of the plays refuse."""
+        of_plays = [value(trait, "variables") or {} for trait in self.variables.get(TRAITS, {}).values()]
+        return sorted({str(effect).strip() for variables in (self.variables, *of_plays) for name in REFUSING
+                       for effect in _as_list(value(variables, name))})
+
     def address(self, version: int) -> str | None:
         """Return the first address of a family."""
         return next((address for address in self.addresses if family(address) == version), None)
@@ -67,6 +77,10 @@ class Node:
     def switch(self, name: str, default: bool) -> bool:
         """Return a variable that is true or false."""
         return bool(boolean(self.variables.get(name, default), strict=False))
+
+
+def _as_list(given: object) -> list[Any]:
+    return given.split(",") if isinstance(given, str) and given else list_or_empty(given)
 
 
 def find_nodes(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> list[Node]:

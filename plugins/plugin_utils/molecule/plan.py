@@ -17,10 +17,12 @@ from ansible.module_utils.common.validation import check_type_list
 from ...module_utils.expectations.layout import is_within, of_family, valid_networks
 from ...module_utils.messages import join_first, one_line, printable
 from ...module_utils.netfilter.model import FAMILIES
+from ...module_utils.trace.compare.effects import LOSSES
+from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
-from .earlier import EarlierNode, changes_of, unseen_moves
+from .earlier import EarlierNode, changes_of, unseen_moves, weaker_checks
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .network import GATEWAY, Network
@@ -44,11 +46,20 @@ class Plan:
     places: Mapping[str, tuple[str, str]]
     #: See ``unseen_moves``.
     moved_away: Mapping[str, str]
+    #: See ``weaker_checks``.
+    weaker: Sequence[str]
+    #: Whether any host refuses losses.
+    refuses_losses: bool
 
     @property
     def nodes(self) -> list[Node]:
         """The hosts that get a container."""
         return self.hosts.nodes
+
+    @property
+    def expectation_lists(self) -> list[str]:
+        """The names of the variables in which these hosts have expectations."""
+        return [name for node in self.nodes for name in parts_of(EXPECT, node.variables)]
 
 
 def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings,
@@ -77,7 +88,12 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     for side, name in product((present, earlier), names):
         if name in side:
             network.add_for_review(name, side[name].pods, side[name].nat_address)
-    return Plan(choice, network.describe(), checks, network.places, unseen_moves(earlier, present, names))
+    return Plan(choice, network.describe(), checks, network.places, unseen_moves(earlier, present, names),
+                list(weaker_checks(earlier, present)), _refuses_losses(expected.values()))
+
+
+def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
+    return any(LOSSES in host.node.refused for host in hosts)
 
 
 def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations], checks: Checks) -> Network:

@@ -17,10 +17,13 @@ from pathlib import Path
 from typing import Any
 
 from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.kube_proxy.objects.cluster import read_cluster
+from ...module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ...module_utils.messages import first_names
+from ..change.report.containers import VARIABLE, ContainerReview
 from ..common.cluster.sources import load_cluster
 from ..common.report.junit import FAILURE, Case
-from ..common.variables.entry_lists import EXPECT, parts_of
+from ..common.variables.entry_lists import EXPECT
 from .base import BASE, BaseCheckout
 from .causes import find_causes
 from .checkout import Checkout, PlaybookFailed, read_json
@@ -35,6 +38,7 @@ from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
 from .plan import Plan, failures, make_plan, summary
 from .review import ChangeReview
+from .review_files import ReviewFiles
 from .sending import send_checks
 from .settings import ScenarioError, Settings
 from .variables import TRAITS, variable_problems
@@ -61,7 +65,7 @@ class Scenario:
             Path(molecule[f"MOLECULE_{name}_DIRECTORY"]) for name in ("SCENARIO", "PROJECT", "EPHEMERAL"))
         self._head = Checkout(project, self._directory / "settings.yml", self._work, show)
         self._containers = Containers(self._head, molecule.get("NODENET_DEBIAN_RELEASE", "bookworm"))
-        self._revision, self._review = molecule.get(BASE, ""), ChangeReview(self._head)
+        self._revision, self._files = molecule.get(BASE, ""), ReviewFiles(self._head)
         self._show, self._skip_tags = show, skip_tags
         self._cases: list[Case] = []
 
@@ -82,6 +86,8 @@ class Scenario:
             else:
                 output = error.lines[-_LAST_LINES:] if isinstance(error, PlaybookFailed) else ()
                 write_error(self._directory, step, *str(error).splitlines(), *output)
+                if self._revision:
+                    self._files.add_tests(f"The step {step} has failed", [*str(error).splitlines(), *output[-20:]])
             raise
         if step == "verify":
             write_cases(self._directory, self._cases)
@@ -93,7 +99,7 @@ class Scenario:
     def create(self) -> bool:
         """Start and connect the containers."""
         if self._revision:
-            self._review.remove()
+            self._files.remove()
         self._containers.create(self._plan)
         return True
 
@@ -101,7 +107,7 @@ class Scenario:
         """Run apply or the user's playbook. It has changed something if it says so, or if the rules then differ."""
         containers, reviews = self._containers, self._revision and _OF_IDEMPOTENCE not in self._skip_tags
         if reviews:
-            self._review.remove()
+            self._files.remove()
         # Other variables can choose other hosts.
         is_outdated = not containers.fit(self._plan)
         if is_outdated:
@@ -110,12 +116,14 @@ class Scenario:
             self._review_change()
         hosts = {node.host: node.name for node in self._plan.nodes}
         before = [containers.run(node, "rules.py", "print") for node in hosts.values()]
-        output = self._write(self._head, hosts, [name for node in self._plan.nodes
-                                                 for name in parts_of(EXPECT, node.variables)])
+        output = self._write(self._head, hosts, self._plan.expectation_lists)
         after = [containers.run(node, "rules.py", "print") for node in hosts.values()]
         containers.note(_digest(self._plan))
         # Molecule reads the recap in the same way.
-        return is_outdated or before != after or re.search("changed=[1-9]", output) is not None
+        has_changed = is_outdated or before != after or re.search("changed=[1-9]", output) is not None
+        if has_changed and _OF_IDEMPOTENCE in self._skip_tags:
+            self._files.add_tests("The step idempotence has failed: a second run of the playbook changes something")
+        return has_changed
 
     def _write(self, checkout: Checkout, hosts: Mapping[str, str], lists: Sequence[str]) -> str:
         """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""
@@ -123,7 +131,9 @@ class Scenario:
         containers.note("an unfinished playbook")
         names = {host: containers.name_of(node) for host, node in hosts.items()}
         command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
-        output = checkout.run_playbook(command, checkout.search_paths, _HOW_TO_SKIP if settings.playbook else "")
+        # A review within the playbook must offer no pin.
+        variables = {**checkout.search_paths, VARIABLE: json.dumps(ContainerReview([], True, []))}
+        output = checkout.run_playbook(command, variables, _HOW_TO_SKIP if settings.playbook else "")
         if settings.playbook and _OF_IDEMPOTENCE not in self._skip_tags:
             self._refuse_flush(hosts, output)
         return output
@@ -143,14 +153,16 @@ class Scenario:
     def _review_change(self) -> None:
         """Give the containers the rules of the base, and review the working tree on them."""
         containers, plan = self._containers, self._plan
+        review = ChangeReview(self._head, self._base, plan)
         if problem := self._earlier["problem"] or self._write_base():
             if containers.content:
                 containers.create(plan)
-            case = self._review.leave_out(f"The base {self._base.commit[:12]} cannot converge, so the scenario tests "
-                                          f"fresh containers. The cause: {self._base.as_in_head(problem)}")
+            case = review.leave_out(f"The base {self._base.commit[:12]} cannot converge, so the scenario can only test "
+                                    f"fresh containers. The cause: {self._base.as_in_head(problem)}")
         else:
             hosts = {node.host: containers.name_of(node.name) for node in plan.nodes}
-            case = self._review.run(plan, self._base, hosts, self._skip_tags)
+            with_rules = [node.host for node in plan.nodes if containers.ask(node.name, "written")]
+            case = review.run(hosts, with_rules, self._skip_tags)
         write_json(self._base.work / "case.json", case)
         if case.outcome == FAILURE:
             self._cases.append(case)
@@ -198,13 +210,20 @@ class Scenario:
             headline, *details = failures(failed, causes)
             for line in details:
                 self._show(line)
+            if self._revision:
+                self._files.add_tests(f"Verify has failed: {headline}", details)
             raise ScenarioError(headline)
+        if self._revision:
+            self._files.add_tests(f"Verify has passed all {len(plan.checks.all)} checks")
         return False
 
     def destroy(self) -> bool:
-        """Remove the containers, and the copy of the base."""
+        """Remove the containers, and the copy of the base. This is the last screen of a run, so repeat its result."""
         shutil.rmtree(self._work / "base", ignore_errors=True)
-        return self._containers.destroy()
+        changed, result = self._containers.destroy(), self._files.take()
+        if result and self._revision:
+            self._show("\n".join([*result.lines, f"See {self._files.path}"]))
+        return changed
 
     @cached_property
     def _base(self) -> BaseCheckout:
@@ -220,7 +239,7 @@ class Scenario:
             try:
                 base.copy()
                 known["nodes"] = _nodes_of(base)
-            except (ScenarioError, *_INVALID) as error:
+            except (ScenarioError, ValueError) as error:
                 known["problem"] = str(error)[:2000] or repr(error)
             write_json(base.work / "nodes.json", known)
         return known
@@ -256,10 +275,19 @@ class Scenario:
 
 
 def _nodes_of(base: BaseCheckout) -> dict[str, EarlierNode]:
-    export = Export(load_cluster(base.settings.cluster))
+    """Raises ``ScenarioError`` or ``ValueError`` only for invalid input. Any other error is a bug."""
+    items = load_cluster(base.settings.cluster)
     hosts = json.loads(base.as_in_head(json.dumps(base.read_hosts(), ensure_ascii=False)))
-    nodes = find_nodes(export, {name: host["variables"] for name, host in hosts.items()}, Settings())
-    return {node.name: EarlierNode.of(export, node) for node in nodes}
+    try:
+        export = Export(items)
+        nodes = find_nodes(export, {name: host["variables"] for name, host in hosts.items()}, Settings())
+        return {node.name: EarlierNode.of(export, node) for node in nodes}
+    except _INVALID:
+        # The checks take valid input for granted. The code that writes rules says what is wrong with it.
+        read_cluster(items, list(PROXY_VERSIONS.values())[-1])
+        if problem := next((text for host in hosts.values() for text in variable_problems(host, base.settings)), ""):
+            raise ScenarioError(problem) from None
+        raise
 
 
 def _flush_message(missing: Mapping[str, Sequence[str]], output: str) -> str:

@@ -22,8 +22,8 @@ from ..common.variables.unknown_variables import misspelled
 from .settings import ScenarioError, Settings
 
 _ROLES = COLLECTION / "roles"
-#: Variables that find the Node of a host, or order the hosts. They do not decide which rules a host gets.
-DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname")
+#: Variables that find the Node of a host, order the hosts, or serve the review. They decide no rules.
+DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname", "nodenet_refuse")
 #: The key for the templates that have no value yet, for example because they use facts.
 _UNDEFINED = "undefined variables"
 #: The key for all else that the user's own playbook can tell hosts apart by.

@@ -8,10 +8,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule import scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.base import BaseCheckout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 from support.harness.ci_jobs import commit, git
+from support.samples.builders import kubernetes_node, service
 from support.samples.user_repository import write_files
 
 
@@ -35,3 +37,47 @@ def test_the_copy_has_the_revision_and_leaves_the_repository_alone(tmp_path):
     for revision in ("missing", "--all", "HEAD^..HEAD", "1" * 40):
         with pytest.raises(ScenarioError, match="NODENET_BASE: .* is not a commit"):
             BaseCheckout(head, revision)
+
+
+SETTINGS = {"settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.yml", "playbook": "site.yml"}}
+SITE = {"site.yml": [{"hosts": "all", "roles": ["metal.nodenet.node"]}]}
+FILES = {"inventory.yml": {"all": {"hosts": {"node1": None}}}, "cluster.yml": kubernetes_node("node1")}
+
+
+def base_of(tmp_path, old, new):
+    top = tmp_path / "repository"
+    write_files(top, {**FILES, **old})
+    git(top, "init", "--quiet")
+    commit(top, "refs/heads/start")
+    write_files(top, {"gained.txt": "later"})
+    commit(top, "refs/heads/target")
+    git(top, "checkout", "--quiet", "start")
+    write_files(top, new)
+    commit(top)
+    base = BaseCheckout(Checkout(top, top / "settings.yml", tmp_path / "work", print), "target")
+    base.copy()
+    return base
+
+
+@pytest.mark.parametrize(("old", "new", "is_first"), [
+    (SITE, SETTINGS, True), ({**SETTINGS, "site.yml": []}, SITE, True), ({**SETTINGS, **SITE}, {}, False),
+    ({**SETTINGS, "site.yml": []}, {}, False)])
+def test_the_base_is_the_merge_base_and_knows_the_first_use(tmp_path, old, new, is_first):
+    base = base_of(tmp_path, old, new)
+    assert not (base.project / "gained.txt").exists() and base.is_before_first_use() == is_first
+
+
+@pytest.mark.parametrize(("version", "is_other"), [("0.10.0", False), ("0.11.0", True)])
+def test_another_version_of_the_collection_is_noticed(tmp_path, version, is_other):
+    old, new = ({"requirements.yml": {"roles": roles, "collections": [{"name": "metal.nodenet", "version": pinned}]}}
+                for roles, pinned in (([], "0.10.0"), (["example.clock"], version)))
+    assert base_of(tmp_path, {**SETTINGS, **SITE, **old}, new).has_other_collection() == is_other
+
+
+@pytest.mark.parametrize(("objects", "error"), [([], KeyError), ([service(ports=[{"port": "many"}])], ValueError)])
+def test_only_invalid_input_is_a_base_that_cannot_converge(tmp_path, monkeypatch, objects, error):
+    base = base_of(tmp_path, {**SETTINGS, **SITE, "cluster.yml": {"kind": "List", "items": objects or [service()]}}, {})
+    monkeypatch.setattr(base, "read_hosts", dict)
+    monkeypatch.setattr(scenario, "Export", lambda _items: {}["a bug"])
+    with pytest.raises(error):
+        scenario._nodes_of(base)

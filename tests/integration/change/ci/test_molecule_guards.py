@@ -16,6 +16,7 @@ import subprocess
 import sys
 from xml.etree import ElementTree
 
+import ansible.constants as C
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import (
@@ -162,11 +163,10 @@ def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_
     assert "has no container. Give a task that is delegated to it the tag molecule-notest" in done.stdout
 
 
-@pytest.mark.slow
-def test_a_task_of_the_playbook_has_a_time_limit_unless_it_sets_its_own(tmp_path, monkeypatch):
-    monkeypatch.setitem(repository_environment.__globals__, "_TASK_TIME_LIMIT", 2)
-    done = converge(tmp_path, [{"tasks": [{"pause": {"seconds": 3}, "timeout": 60}, {"pause": {"seconds": 30}}]}])
-    assert "ok=1 " in done.stdout and "failed=1 " in done.stdout, done.stdout
+def test_the_playbook_has_ansibles_default_directories_and_no_time_limit(tmp_path):
+    variables = repository_environment(tmp_path, Settings(playbook=str(tmp_path / "site.yml")))
+    assert variables["ANSIBLE_ROLES_PATH"].endswith(":".join(C.DEFAULT_ROLES_PATH))
+    assert "{{" not in str(variables) and "ANSIBLE_TASK_TIMEOUT" not in variables
 
 
 @pytest.mark.slow
