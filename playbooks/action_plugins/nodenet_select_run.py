@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import NO_RUN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes, runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
@@ -29,12 +30,20 @@ class ActionModule(Step):
         fleet = runs.FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
                                arguments["reading_began"])
         selected, folder = arguments["run"], arguments["dir"]
+        if selected == NO_RUN:
+            return {"choices": {host: choice._asdict() for host, choice in fleet.keep_all().items()},
+                    "notes": [f"There is nothing to roll back, because nodenet_rollback_run is {NO_RUN}."]}
+        return self._select(fleet, selected, folder, hosts, left_out)
+
+    def _select(self, fleet: runs.FleetRuns, given: str, folder: str, hosts: set[str],
+                left_out: set[str]) -> dict[str, Any]:
+        selected, read = given, self.variables.get("ansible_play_hosts")
         is_default, notes = selected == runs.NEWEST, []
         try:
             if is_default:
                 selected = fleet.newest(hosts - set(read), runs.last_run_on(folder, left_out) if left_out else "")
                 notes.append(f"The newest run{' within --limit' if left_out else ''} is {fleet.describe(selected)}.")
-            if arguments["run"] in (runs.NEWEST, runs.LAST_PER_NODE):
+            if given in (runs.NEWEST, runs.LAST_PER_NODE):
                 fleet.check_later_changes(selected)
             choices = fleet.choose(selected)
         except runs.SelectionError as error:

@@ -23,6 +23,7 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import review_statistics
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import take_descriptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import (
     FAILED,
@@ -33,6 +34,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import WriteResult, WriteRun
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import kill_commands
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.running_playbook import add_last_statistics
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult, masked
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import take_stranded_addresses
 
@@ -69,7 +71,9 @@ class CallbackModule(CallbackBase):
         #: The snapshot of a play that has not yet written its report.
         self._snapshot: dict[str, Any] | None = None
         self._has_report = False
+        self._is_plan = False
         output.printed_at_end = True
+        add_last_statistics(self._statistics)
         # After Ctrl-C, Ansible calls no callback.
         atexit.register(self._print_interrupted)
         for number in (signal.SIGTERM, signal.SIGHUP):
@@ -83,6 +87,11 @@ class CallbackModule(CallbackBase):
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Note whether the play writes a report."""
         self._has_report, self._snapshot = "fleet_dest" in play.vars, None
+        self._is_plan |= play.vars.get("fleet_playbook") == "plan"
+
+    def _statistics(self) -> dict[str, Any]:
+        written = WriteResult(self._run, self._outcomes).statistics() if self._run and self._outcomes else {}
+        return {**(review_statistics() if self._is_plan else {}), **written}
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Keep the report of this task, or record what it has changed."""

@@ -75,6 +75,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import trial_data
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import WORKLOAD_FIELDS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.plan_value import content_of, value_of_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data
@@ -160,6 +161,9 @@ def current_formats(folder):
     entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/db"}))
     sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]))
     found[formats.WRITE_RESULT.name].update(keys(trial_data([sender]), ".trials"))
+    value = value_of_plan({**json.loads((folder / ".nodenet/plan.json").read_text()), "pins": {}, "hosts": {},
+                           "verdict": {"harms": [{"subject": "shop/web", "hosts": ["node1"]}]}})
+    found[formats.PLAN_VALUE.name].update(keys(content_of(value)))
     found[formats.OLD_SETTINGS.name].update(keys(saved_settings(StateDir(str(folder / "settings")))))
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)

@@ -109,6 +109,8 @@ UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 5 adds the options of the last run to the facts about earlier runs.
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
+#: The statistic ``nodenet_review_plan``. The plan in it has its own version.
+PLAN_VALUE = Format("plan as a value")
 POD_NAMES = Format("pod names")
 #: Version 2 has the node of each address, the names of Nodes, the Pods without an own address, and the owners.
 POD_DIRECTORY = Format("pods of a snapshot", [lambda old: {

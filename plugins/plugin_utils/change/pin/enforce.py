@@ -20,6 +20,7 @@ from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ...common.cluster.file import load_items
+from ...common.plan_value import name_of_plan
 from ...common.report.values import first_of
 from ...common.variables.protections import PROTECTING, protects_less
 from ...common.variables.settings import KUBE_PROXY, Options
@@ -57,12 +58,12 @@ class EnforcedPlan:
         if path in ReviewStore.read().replaced_plans:
             raise StateError(f"nodenet_plan: this run has replaced {name} with a new review, because an earlier play "
                              "was not pinned. Read that review, and pass it with -e nodenet_plan")
-        self._name, self._plan = name, read_plan(path)
+        self._name, self._plan = name_of_plan(name), read_plan(path)
         self._plan["snapshot"]["path"] = snapshot_path(self._plan, path)
         self._review = self._plan.get("review") if current_endpoints else None
         if current_endpoints and not self._review:
-            raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {name} was not. "
-                             "Make a new plan with this variable, or apply without it")
+            raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {self._name} "
+                             "was not. Make a new plan with this variable, or apply without it")
 
     @property
     def has_snapshot(self) -> bool:

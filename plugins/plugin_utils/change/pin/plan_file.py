@@ -28,10 +28,11 @@ _REVIEW = {"objects": dict, "target_ports": dict, "modules": list, "hosts": dict
 _GZIP_SYSTEMS = (3, 19, 255)
 
 
-def write_plan(path: str, content: Mapping[str, Any]) -> None:
-    """Write a plan. Raises ``OSError``."""
+def write_plan(path: str, content: Mapping[str, Any]) -> dict[str, Any]:
+    """Write a plan, and return what the file has. Raises ``OSError``."""
     plan = PLAN.stamp({**content, "snapshot": {**content["snapshot"], "format": CLUSTER_SNAPSHOT.version}})
     write_private(path, (json.dumps(plan, indent=1) + "\n").encode())
+    return plan
 
 
 def read_plan(path: str) -> dict[str, Any]:

@@ -16,8 +16,10 @@ from ansible.inventory.manager import split_host_pattern
 
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
+from ...common.plan_value import STATISTIC
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
+from ...common.runtime.awx import is_awx_job
 from ...common.written import written_so_far
 from ..judge.verdict import Harm, Risk, Ruling, Verdict
 from ..pin.plan_file import PLAN_AGAIN
@@ -106,6 +108,10 @@ def advice(verdict: Verdict, pin: str = "") -> list[str]:
     # Exact names would be those of the containers, and the job plan reads the same commits for the real nodes.
     if container_review() and (names := verdict.accepting_names(is_bare=True)):
         sentences.append(f"If this is intended, end a commit message with this line: Accept-Loss: {', '.join(names)}")
+    elif is_awx_job() and (names := verdict.accepting_names(is_bare=bool(pin))):
+        of_write = f". The job that writes also needs {pin}" if pin else ""
+        sentences.append(f"If this is intended, give the jobs this variable, for example in a survey: nodenet_accept: "
+                         f"{json.dumps(', '.join(names))}{of_write}")
     elif option := verdict.accept_option(bool(pin)):
         sentences.append(f"If this is intended, accept it with: {option} {pin}".rstrip())
     return sentences
@@ -114,12 +120,15 @@ def advice(verdict: Verdict, pin: str = "") -> list[str]:
 def write_command(verdict: Verdict, pin: str) -> list[str]:
     """Return the sentences with the arguments that write a plan."""
     if pin and not verdict.refused:
-        return [f"To write exactly this, run the play or apply with: {pin}"]
+        subject = "give the template of the next job the variable" if is_awx_job() else "run the play or apply with:"
+        return [f"To write exactly this, {subject} {pin}"]
     return advice(verdict, pin)
 
 
 def pin_option(plan_path: str) -> str:
-    """Return the arguments of ``ansible-playbook`` that pin a run to a plan, for a shell."""
+    """Return the arguments of ``ansible-playbook`` that pin a run to a plan, for a shell; in AWX, the variable."""
+    if is_awx_job():
+        return f'nodenet_plan: "{{{{ {STATISTIC} }}}}"'
     path = os.path.relpath(plan_path)
     # Ansible splits KEY=VALUE at spaces.
     argument = f"nodenet_plan={path}" if shlex.quote(path) == path else json.dumps({"nodenet_plan": path})

@@ -9,19 +9,24 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from ansible.utils.display import Display
+
 from ....module_utils.messages import printable
 from ....module_utils.stored.formats import PLAN
 from ...common.cluster.file import load_items
 from ...common.files import write_private
+from ...common.plan_value import INSTEAD, TOO_LARGE, value_of_plan
 from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.output import print_report, show
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
+from ...common.runtime.awx import is_awx_job, passes_on_statistics
 from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
 from ..pin.window_settings import HAS_SETTINGS
 from ..records.host_changes import HostChanges
+from ..records.statistics import note_plan
 from ..records.store import OF_PLAN, read_record
 from . import containers
 from .fleet import Fleet, judge_fleet, read_fleet
@@ -40,7 +45,7 @@ from .formats import (
 from .manifests import ManifestReport
 from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
-from .refusal import advice, pin_option
+from .refusal import advice, pin_option, write_command
 
 
 def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapping[str, Any]) -> dict[str, Any]:
@@ -58,7 +63,7 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
     report = report_fleet(fleet, arguments, dest)
-    if HAS_SETTINGS in snapshot and dest and not (fleet.unwritable or fleet.containers):
+    if HAS_SETTINGS in snapshot and dest and not (fleet.unwritable or fleet.containers or is_awx_job()):
         show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
                        "nodenet_plan"))
     return report
@@ -87,7 +92,8 @@ def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
     entries = format_entries(fleet, arguments["details"])
     pin = "" if preview else _pin(fleet, paths)
     lines = [*(line for line, _is_red in entries), *format_preview(preview), "", *format_counts(fleet, preview),
-             *map(printable, advice(fleet.verdict, pin)), *_page_line(fleet, paths)]
+             *map(printable, (write_command if is_awx_job() else advice)(fleet.verdict, pin)),
+             *_page_line(fleet, paths)]
     failures = (preview.failure if preview else "", plan_failure_message(fleet, fail_on, bool(preview), pin))
     print_report(lines, red={line for line, is_red in entries if is_red})
     return {"changed": False, "changes": change_data(fleet), "table": table, "summary": summary,
@@ -144,9 +150,13 @@ def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
     pin = "" if preview else _pin(fleet, {"plan_json": json_path})
     page = plan_page(fleet, about, window, preview, name, pin)
     paths = write_page(page, folder, f"{name}.html")
-    write_plan(json_path, {"created": about["created"],
-                           "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
-                           "versions": tool_versions(), **plan_data(fleet), **more})
+    plan = write_plan(json_path, {
+        "created": about["created"],
+        "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
+        "versions": tool_versions(), **plan_data(fleet), **more})
+    note_plan(value := value_of_plan(plan))
+    if value == TOO_LARGE and passes_on_statistics():
+        Display().warning(INSTEAD)
     write_private(markdown_path, format_markdown(fleet, about, window, preview, name, pin).encode())
     return {"plan_json": json_path, "plan_md": markdown_path, **paths}
 

@@ -47,7 +47,7 @@ from .playbook_uses import later_hosts, role_uses, serial_batches
 from .result import note_play
 from .rollout import GUARDED_BY_OTHERS, own_batch, plan_rollout, stop_after_lost_batch
 from .steps import RoleSteps, strategy_out_of_step
-from .summary import RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
+from .summary import PINNED_CHECK, RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
 from .uses import RecordedUse, joined_record, review_uses
 
 _LEFT = "an earlier task has failed, see above"
@@ -135,6 +135,8 @@ class HostReview:
         if has_modules:
             if role.report_folder:
                 remove_last_review(role)
+            elif self._is_check and role.is_pinned:
+                PINNED_CHECK.add(self._host)
             check_gate_values(role.variables, role.is_plan_given)
             if role.name == "node" and not self._is_check and role.is_guarded:
                 note_play(role)

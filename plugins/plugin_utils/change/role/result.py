@@ -9,6 +9,7 @@ No task could do this: Ansible runs none after the last host has failed, and pri
 from __future__ import annotations
 
 import json
+from typing import Any
 
 from ansible.utils.display import Display
 
@@ -43,7 +44,7 @@ def has_result() -> bool:
     return bool(_PLAYS.all())
 
 
-def outcomes_of_role(run: RunState) -> Outcomes:
+def outcomes_of_role(run: RunState, has_succeeded: bool) -> Outcomes:
     """Return the outcome of each host. One that a condition has kept from the role is left out."""
     hosts = sorted({host for text in _PLAYS.all().values() for host in json.loads(text)[0]})
     written, unreachable, failed = written_modules(), run.unreachable_hosts(), run.failed_hosts() or set()
@@ -54,7 +55,7 @@ def outcomes_of_role(run: RunState) -> Outcomes:
             by_host[host] = _outcome(record, list(written.get(host, ())), host in unreachable)
         elif host in unreachable:
             by_host[host] = Outcome(outcomes.UNREACHABLE, "before the role, see above")
-        elif not run.has_succeeded():
+        elif not has_succeeded:
             has_failed = host in failed and not is_refused(host)
             by_host[host] = Outcome(outcomes.FAILED, "before the role, see above") if has_failed else _NOT_REACHED
     table = Outcomes(list(by_host), check_mode=False)
@@ -82,6 +83,12 @@ def _outcome(record: HostRecord, written: list[str], is_unreachable: bool) -> Ou
     # The run can end before the tasks of a host that needs no guard.
     has_work = any(known.result.get("changed") or known.result.get("failed") for known in record.results.values())
     return _NOT_REACHED if has_work or not record.has_looked else Outcome(outcomes.UNCHANGED)
+
+
+def statistics_of_write(run: RunState) -> dict[str, Any]:
+    """Return what a later job needs to know about the hosts, after the last task."""
+    table = outcomes_of_role(run, has_succeeded=not run.failed_hosts())
+    return WriteResult(WriteRun(ReviewStore.read().role_runs, ""), table).statistics()
 
 
 def show_result(table: Outcomes) -> None:

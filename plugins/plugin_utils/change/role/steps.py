@@ -14,6 +14,7 @@ import ansible.constants as C
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ...common.files import once_per_run
+from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.inner_action import module_defaults
 from ...common.runtime.private_names import inherited_tags, task_of
 from ...common.variables.resolver import resolve
@@ -88,6 +89,9 @@ class RoleSteps(NodeModules):
         if not self._task.check_mode or self.is_removal or self.is_pinned:
             return ""
         folder = str(resolve(self.variables, "nodenet_dir"))
+        if not folder and passes_on_statistics():
+            # The plan is needed for its statistic.
+            folder = f"{C.DEFAULT_LOCAL_TMP}/review"
         return folder and str(Path(folder).expanduser().resolve())
 
     @cached_property

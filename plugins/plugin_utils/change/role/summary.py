@@ -18,20 +18,23 @@ import ansible.constants as C
 from ansible import context
 from ansible.utils.display import Display
 
+from ...common.host_notes import HostNotes
 from ...common.node.role_task import take_notes
 from ...common.report import output
 from ...common.report.output import show_report
-from ...common.runtime.running_playbook import RunState
+from ...common.runtime.awx import passes_on_statistics
+from ...common.runtime.running_playbook import RunState, add_last_statistics
 from ...common.written import take_stranded_addresses, written_modules, written_so_far
 from ..look.clearance import STOPPED, note_refusal
 from ..records.host_changes import HostChanges
+from ..records.statistics import review_statistics
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records, remove_files
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
 from ..write.armed_guards import take_descriptions
 from .plan import save_review
-from .result import has_result, outcomes_of_role, show_result
+from .result import has_result, outcomes_of_role, show_result, statistics_of_write
 from .rollout import GUARDED_BY_OTHERS, stop_after_lost_batch
 from .uses import RecordedUse, UseReview, review_uses
 
@@ -39,6 +42,9 @@ from .uses import RecordedUse, UseReview, review_uses
 _FAILED = 2
 #: Ansible imports this file in its main process. At the end of the run, the stack no longer has this state.
 RUN = RunState()
+#: The hosts on which a check enforces a plan, and so makes none.
+PINNED_CHECK = HostNotes("pinned-check")
+_REFUSED_AT_END = HostNotes("refused-at-end")
 
 
 def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> bool:
@@ -148,6 +154,20 @@ def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool 
     return is_refused
 
 
+def _last_statistics() -> dict[str, Any]:
+    """Return the plan of a review, or the result of a write. A check that is pinned keeps the plan that it has got."""
+    if not context.CLIARGS.get("check"):
+        return statistics_of_write(RUN) if has_result() else {}
+    if PINNED_CHECK.all():
+        return {}
+    if passes_on_statistics() and finish_earlier_uses(is_cut_short=bool(RUN.failed_hosts())):
+        _REFUSED_AT_END.add("")
+    return review_statistics()
+
+
+add_last_statistics(_last_statistics)
+
+
 @atexit.register
 def finish_command() -> None:
     """Summarise what is still open at the end of the run, and fail the run if that is refused.
@@ -155,12 +175,12 @@ def finish_command() -> None:
     The processes of tasks run no functions at their exit.
     """
     try:
-        is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
+        is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded()) or bool(_REFUSED_AT_END.all())
         if notes := take_notes():
             show_report(notes)
         # Ansible counts no failure for a host that ``meta: end_host`` has taken out of its batch.
         is_refused |= bool(stop_after_lost_batch(())) and RUN.has_succeeded()
-        table = outcomes_of_role(RUN) if has_result() else None
+        table = outcomes_of_role(RUN, RUN.has_succeeded()) if has_result() else None
         if (table or GUARDED_BY_OTHERS.all()) and not output.printed_at_end and (guards := take_descriptions()):
             show_report(guards)
         if table:

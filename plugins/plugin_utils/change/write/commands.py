@@ -15,6 +15,8 @@ from ansible import context
 from ansible.parsing.dataloader import DataLoader
 from ansible.utils.vars import load_extra_vars
 
+from ...common.runtime.awx import is_awx_job
+
 _OPTIONS = {"inventory": "-i", "remote_user": "--user", "private_key_file": "--private-key",
             "become_user": "--become-user", "vault_ids": "--vault-id", "vault_password_files": "--vault-password-file",
             "connection_password_file": "--connection-password-file", "become_password_file": "--become-password-file"}
@@ -27,6 +29,9 @@ _VARIABLES = ("nodenet_hosts", "nodenet_dir", "node_state_dir", "ansible_user", 
 def rollback_command(run_id: str, hosts: Sequence[str] = ()) -> str:
     """Return the command that undoes a run on these hosts, by default on those of the running playbook."""
     limit = ",".join(hosts) or context.CLIARGS.get("subset")
+    if is_awx_job():
+        with_limit = f", and the limit {limit}" if limit else ""
+        return f"start a job for metal.nodenet.rollback with the variable nodenet_rollback_run: {run_id}{with_limit}"
     return shlex.join(["ansible-playbook", *_connection_options(), "metal.nodenet.rollback",
                        "-e", f"nodenet_rollback_run={run_id}", *(["--limit", limit] if limit else [])])
 
@@ -34,6 +39,8 @@ def rollback_command(run_id: str, hosts: Sequence[str] = ()) -> str:
 def confirm_command(run_id: str, hosts: Sequence[str], state_dir: str) -> str:
     """Return the command that confirms a run on these hosts."""
     arguments = f"state=confirmed run_id={run_id} state_dir={shlex.quote(state_dir)}"
+    if is_awx_job():
+        return f"run the module metal.nodenet.commit_guard on {','.join(hosts)} with {arguments}"
     return shlex.join(["ansible", *_connection_options(), ",".join(hosts), "--become", "-m",
                        "metal.nodenet.commit_guard", "-a", arguments])
 

@@ -20,8 +20,10 @@ from ....module_utils.stored.formats import WRITE_RESULT
 from ...common.files import write_private
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.markdown import as_text, bullets, code_block, document, section, table
+from ...common.runtime.awx import is_awx_job
 from ...common.runtime.task_result import masked
 from ..look.host_record import GuardStage, HostRecord
+from ..records.statistics import write_statistics
 from . import outcomes
 from .commands import rollback_command
 from .earlier_runs import note_outcomes
@@ -46,19 +48,31 @@ class WriteRun(NamedTuple):
 
 
 class WriteResult:
-    """The result at the end of a command. It takes the trials of all batches."""
+    """The result at the end of a command."""
 
     def __init__(self, run: WriteRun, table_of_hosts: Outcomes) -> None:
-        self._run, self._table, self._senders = run, table_of_hosts, take_senders()
+        self._run, self._table = run, table_of_hosts
         self._writes = {host: HostRecord.read(host).write for host in table_of_hosts.by_host}
         self._is_complete = all(outcome.result in _COMPLETE for outcome in table_of_hosts.by_host.values())
 
+    def statistics(self) -> dict[str, Any]:
+        """Return what a later job needs to know."""
+        return write_statistics({host: outcome.result for host, outcome in self._table.by_host.items()},
+                                self._run_ids())
+
+    def _run_ids(self) -> list[str]:
+        """Return the runs that some node knows, because it has armed their guard."""
+        has_armed = any(write.stage != GuardStage.NONE for write in self._writes.values())
+        return [run_id for run_id in self._run.hosts_by_run if run_id in self._confirmed() or has_armed]
+
     def finish(self) -> list[str]:
-        """Save the result, and return the lines that follow the table."""
-        tried, advice = summarise_trials(self._senders), list(self._advice())
+        """Take the trials of all batches, save the result, and return the lines that follow the table."""
+        senders = take_senders()
+        tried, advice = summarise_trials(senders), list(self._advice())
         if self._run.folder:
             try:
-                advice.append(f"The result is saved in {os.path.relpath(self._save(tried, advice))}")
+                path = self._save(tried, trial_data(senders), advice)
+                advice += [] if is_awx_job() else [f"The result is saved in {os.path.relpath(path)}"]
             except (OSError, StateError) as error:
                 advice.append(f"nodenet_dir: the result cannot be saved in {self._run.folder}: "
                               f"{getattr(error, 'strerror', None) or error}")
@@ -86,14 +100,12 @@ class WriteResult:
             else:
                 yield f"To take {compact_hosts(hosts)} back{', too' if is_undone else ''}: {rollback_command(run_id)}"
 
-    def _save(self, tried: Sequence[str], advice: Sequence[str]) -> str:
+    def _save(self, tried: Sequence[str], trials: Sequence[Mapping[str, Any]], advice: Sequence[str]) -> str:
         """Write the files, and return the path of the Markdown."""
-        folder, now, trials = self._run.folder, format_time(time.time()), trial_data(self._senders)
+        folder, now, run_ids = self._run.folder, format_time(time.time()), self._run_ids()
         json_path, markdown_path = (os.path.join(folder, f"{_NAME}.{suffix}") for suffix in ("json", "md"))
         by_host = {host: outcome._replace(details=masked(outcome.details))
                    for host, outcome in self._table.by_host.items()}
-        run_ids = [run_id for run_id in self._run.hosts_by_run
-                   if run_id in self._confirmed() or self._hosts_with(*_UNDONE)]
         os.makedirs(folder, mode=0o700, exist_ok=True)
         WRITE_RESULT.check_replaceable(json_path)
         content = {"ended": now, "run_ids": run_ids, "complete": self._is_complete,

@@ -16,6 +16,7 @@ import yaml
 from ansible.release import __version__ as ansible_version
 
 from ..files import COLLECTION, write_private
+from ..runtime.awx import is_awx_job
 from .earlier_files import PLAN_REPORT, READINESS_REPORT, VERIFY_REPORT, remove_report
 from .junit import Case, error_cases, format_junit
 from .page.content import Page
@@ -34,8 +35,8 @@ def begin_report(arguments: Mapping[str, Any], dest: Path) -> dict[str, Any]:
 
 
 def page_line(paths: dict[str, str]) -> list[str]:
-    """Return where the page is, unless none was written."""
-    return [f"Report: {paths['html']}"] if paths else []
+    """Return where the page is, unless none was written, or AWX will delete it."""
+    return [f"Report: {paths['html']}"] if paths and not is_awx_job() else []
 
 
 def about_report(snapshot: dict[str, Any]) -> dict[str, str]:

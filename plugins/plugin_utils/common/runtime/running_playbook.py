@@ -11,7 +11,7 @@ process of a task inherits that stack.
 from __future__ import annotations
 
 import traceback
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -74,6 +74,26 @@ class RunState:
 def _executor_variables() -> Mapping[str, Any]:
     return next(frame.f_locals for frame, _line in traceback.walk_stack(None)
                 if frame.f_code is PlaybookExecutor.run.__code__)
+
+
+def add_last_statistics(compute: Callable[[], Mapping[str, Any]]) -> None:
+    """Let the running playbook end with more statistics, as if ``set_stats`` had run after its last task.
+
+    No task could do that, because none runs after the last host has failed. No callback plugin could, because that of
+    AWX is called first. Call this in Ansible's main process.
+    """
+    try:
+        manager = _executor_variables()["self"]._tqm
+        send = manager.send_callback
+    except (StopIteration, KeyError, AttributeError):
+        return
+
+    def send_with_statistics(method: str, *arguments: Any, **options: Any) -> Any:
+        for name, value in compute().items() if method == "v2_playbook_on_stats" else ():
+            arguments[0].set_custom_stats(name, value)
+        return send(method, *arguments, **options)
+
+    manager.send_callback = send_with_statistics
 
 
 def load_callbacks(playbook: RunningPlaybook) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -20,11 +21,14 @@ from ansible.module_utils.common.validation import check_type_dict, check_type_i
 from ....module_utils.blanks import is_blank
 from ....module_utils.messages import short_repr
 from ..arguments import given_arguments
+from ..plan_value import plan_file
 from .settings import Variables, as_switch
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES
 
 #: Each play of the playbooks has the name of its playbook in this variable.
 PLAYBOOK = "fleet_playbook"
+#: Its text can come from a form, which may be left blank, or get a name in each line.
+_FROM_SURVEY = "nodenet_accept"
 #: Makes the value of a variable that is not set and has no default.
 _EMPTY: dict[str, Callable[[], Any]] = {"str": str, "path": str, "paths": list, "list": list}
 
@@ -61,7 +65,7 @@ def given_value(name: str, value: Any) -> Any:
 def blank_warning(name: str, value: Any) -> str:
     """Return a warning for a null that can weaken a run, or for an empty string that counts as not set."""
     variable = VARIABLES[name]
-    if not is_blank(value):
+    if not is_blank(value) or name == _FROM_SURVEY:
         return ""
     start = f"{name} is {'null' if value is None else 'an empty string'}, so it counts as not set"
     if not variable.protects and not variable.is_gate:
@@ -107,7 +111,7 @@ def _text(name: str, value: Any) -> str:
 def _path(name: str, value: Any) -> str:
     if isinstance(value, list) and len(value) == 1 and name in PLAYBOOK_VARIABLES:
         [value] = value
-    return _text(name, value)
+    return plan_file(_text(name, value)) if name == "nodenet_plan" else _text(name, value)
 
 
 def _paths(name: str, value: Any) -> list[str]:
@@ -138,6 +142,8 @@ def _dictionary(name: str, value: Any) -> dict[str, Any]:
 
 def _list(name: str, value: Any) -> list[Any]:
     elements = VARIABLES[name].elements
+    if name == _FROM_SURVEY and isinstance(value, str) and not value.lstrip().startswith("["):
+        value = [item for item in re.split("[,\r\n]", value) if item.strip()]
     try:
         items = check_type_list(given_arguments({name: {"type": "list"}}, {name: value})[name])
     except TypeError:

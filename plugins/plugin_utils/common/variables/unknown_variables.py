@@ -27,7 +27,8 @@ _OWN = ("nodenet_", "kube_nat_", "calico_nat_")
 _OWN_SIMILARITY, _SIMILARITY = 0.7, 0.82
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
 _INTERNAL = {"nodenet_probe", "nodenet_inventory_cluster", "nodenet_results_dir",
-             "nodenet_results_only", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
+             "nodenet_results_only", "nodenet_review_plan", "nodenet_write_run", "nodenet_write_hosts",
+             *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
 
 
 def _documented(role: str) -> Iterator[str]:

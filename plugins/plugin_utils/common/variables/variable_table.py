@@ -148,8 +148,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "apply": "demand a plan, a probe and a guard; refuse hosts that are not Nodes, losses that the plan did not "
                  "show, and any misspelled variable"}, default=False, pin=Pin.ON),
     "nodenet_plan": _setting("path", "apply", {
-        "apply": "path of a plan.json, or of the review.json of a role. If anything that it pins has changed, the run "
-                 "fails before it changes a node. Without it, apply writes whatever the cluster requires"},
+        "apply": "path of a plan.json, or of the review.json of a role, or the statistic nodenet_review_plan. If "
+                 "anything that it pins has changed, the run fails before it changes a node. Without it, apply "
+                 "writes whatever the cluster requires"},
         harmless="it names the plan", may_be_empty=True),
     "nodenet_current_endpoints": _setting("bool", "plan apply", {
         "plan": "list endpoints that have moved in a line of their own, and make a plan that stays valid when more of "
@@ -278,7 +279,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_reports": PlaybookVariable("paths", "merge_reports", {
         "merge_reports": "paths of verify.json files to merge, too"}),
     "nodenet_rollback_run": PlaybookVariable("str", "rollback", {
-        "rollback": "the run to undo: newest, the id of a run, or last_per_node"}, "newest"),
+        "rollback": "the run to undo: newest, the id of a run, last_per_node, or none"}, "newest"),
     "nodenet_follow_floating_ips": PlaybookVariable("bool", "follow", {
         "follow": "also grant the right to read Pods and WorkloadEndpoints"}, False, may_be_empty=True),
     "nodenet_inventories": PlaybookVariable("list", "molecule_init", {

@@ -1,0 +1,110 @@
+"""The workflow of docs/awx.md. ansible-runner runs each job as for AWX, and passes on only its artifacts."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+import yaml
+from support.fakes.cluster_api import PATHS, TOKEN, api_server
+from support.harness.fleet import Fleet
+from support.harness.node import node
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+PAGE = (Path(__file__).resolve().parents[4] / "docs/awx.md").read_text()
+BLOCKS = dict(re.findall(r"```yaml\n# (\S+)\n(.*?)```", PAGE, re.DOTALL))
+WRONG_ADVICE = r"\.html|(result|review|plan)\.(md|json)|ansible-playbook| -e |not a variable"
+FAILING = {"name": "health", "command": ["false"], "retries": 0}
+
+
+class Workflow:
+    def __init__(self, stack, folder, way, source):
+        self._way, self._jobs, self.artifacts = way, 0, {}
+        self._api = stack.enter_context(api_server({}))
+        self._api.paths.update({**PATHS, "/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")})
+        self._environment = {"K8S_AUTH_HOST": self._api.host, "K8S_AUTH_API_KEY": TOKEN}
+        sources = {"export": {"node_cluster": "cluster.json"},
+                   "api": {"nodenet_cluster_api": {}, "nodenet_current_endpoints": True}}
+        self.fleet = Fleet(folder, {name: stack.enter_context(node()) for name in ("node1", "node2")},
+                           node_name="{{ inventory_hostname }}", node_prerequisites=False, persistence_units="never",
+                           node_refuse=["losses"], node_probe_expectations=True, **sources[source])
+
+    def set_services(self, *names):
+        objects = [*map(kubernetes_node, self.fleet.nodes), *(item for name in names for item in (
+            service(name, clusterIP=f"10.96.0.{len(name)}"),
+            endpoint_slice(endpoint("10.244.1.5"), name=name, service_name=name)))]
+        self._api.replace(objects)
+        self.fleet.write("cluster.json", {"kind": "List", "items": objects})
+
+    def run(self, job, succeeds=True, **variables):
+        """Run a job in a new directory, and return its output."""
+        self._jobs += 1
+        folder = self.fleet.folder / f"job{self._jobs}"
+        files = {f"project/{name}": text for name, text in BLOCKS.items() if name.endswith(".yml")}
+        files |= {"project/site.yml": "[{hosts: nodes, gather_facts: false, roles: [metal.nodenet.node]}]",
+                  "project/cluster.json": (self.fleet.folder / "cluster.json").read_text(),
+                  "inventory/hosts.yml": (self.fleet.folder / "inventory.yml").read_text(),
+                  "env/envvars": json.dumps(self._environment),
+                  "env/cmdline": "--check --diff" if (job, self._way) == ("review", "role") else "",
+                  "env/extravars": json.dumps({**yaml.safe_load(BLOCKS.get(job, "{}")), **variables, **self.artifacts,
+                                               "awx_job_id": self._jobs, "awx_workflow_job_id": 1})}
+        for name, text in files.items():
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).write_text(text)
+        playbook = {"review": "plan.yml", "write": "apply.yml"} if self._way == "apply" else {}
+        playbook = "rollback.yml" if job == "rollback" else playbook.get(job, "site.yml")
+        subprocess.run(f"ansible-runner transmit . -p {playbook} | ansible-runner worker --delete | ansible-runner "
+                       "process .", shell=True, cwd=folder, check=False, stdout=subprocess.DEVNULL)
+        events = sorted((json.loads(path.read_text()) for path in folder.glob("artifacts/**/job_events/*.json")),
+                        key=lambda event: event["counter"])
+        shutil.rmtree(folder)
+        output = " ".join(re.sub(r"\x1b\[[0-9;]*m", "", " ".join(event["stdout"] for event in events)).split())
+        [stats] = [event["event_data"] for event in events if event["event"] == "playbook_on_stats"]
+        assert (not stats["failures"] and not stats["dark"]) == succeeds, output
+        assert not re.search(WRONG_ADVICE, output), output
+        self.artifacts |= stats["artifact_data"]
+        return output
+
+
+@pytest.mark.parametrize(("way", "source"), [("role", "export"), ("apply", "export"), ("apply", "api")])
+def test_review_write_and_rollback_as_jobs(tmp_path, way, source):
+    with ExitStack() as stack:
+        workflow = Workflow(stack, tmp_path, way, source)
+        fleet = workflow.fleet
+        workflow.set_services("web", "cart")
+        assert 'nodenet_plan: "{{ nodenet_review_plan }}"' in workflow.run("review", nodenet_accept="")
+        print("characters of the value:", len(workflow.artifacts["nodenet_review_plan"]))
+        workflow.set_services("web", "cart", "other")
+        assert "since the plan" in workflow.run("write", succeeds=False)
+        assert workflow.artifacts["nodenet_write_run"] == "none" and "KUBE" not in str(fleet.saves())
+        assert "nothing to roll back" in workflow.run("rollback")
+        workflow.set_services("web", "cart")
+        assert "nodenet_rollback_run: " in workflow.run("write", nodenet_accept="")
+        assert workflow.artifacts["nodenet_write_hosts"] == {"changed": ["node1", "node2"]}
+        before = fleet.saves()
+
+        workflow.set_services("web")
+        assert 'nodenet_accept: "default/cart"' in workflow.run("review", succeeds=False, nodenet_accept="")
+        probes = "{{ [failing] if inventory_hostname == 'node2' else [] }}"
+        workflow.run("write", succeeds=False, nodenet_accept="default/cart\n", nodenet_probes=probes, failing=FAILING)
+        assert workflow.artifacts["nodenet_write_hosts"] == {"changed": ["node1"], "rolled_back": ["node2"]}
+        assert "default/cart" not in fleet.nodes["node1"].save("ipv4")
+        workflow.run("rollback")
+        assert fleet.saves() == before
+
+
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_an_incomplete_review_replaces_the_plan_of_an_earlier_job(tmp_path, way):
+    with ExitStack() as stack:
+        workflow = Workflow(stack, tmp_path, way, "export")
+        workflow.set_services("web")
+        workflow.run("review")
+        workflow.run("review", succeeds=False, kube_nat_masquerade_bit="{{ 99 if node_name == 'node2' else 14 }}")
+        assert "has not read all its hosts" in workflow.run("write", succeeds=False)
+        assert "KUBE" not in str(workflow.fleet.saves())
