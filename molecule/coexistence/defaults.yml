@@ -12,15 +12,18 @@
       vars:
         playbook: plan
         playbook_vars: vars/plan.yml
+        playbook_fails: true
 
     - name: Check that the review names firewalld as the reason against the expectation
       ansible.builtin.assert:
-        that: ["'UNMET' in playbook_run.stdout", "'inet firewalld' in playbook_run.stdout"]
+        that: ["'BREAK' in playbook_run.stdout", "'inet firewalld' in playbook_run.stdout"]
         quiet: true
 
     - name: Write
       ansible.builtin.include_role:
         name: metal.nodenet.node
+      vars:
+        node_accept: ["expect:pods-to-192.0.2.100:8080"]
 
 - name: Test that firewalld passes Services, and stops pods
   ansible.builtin.import_playbook: ../shared/test_traffic.yml

@@ -136,8 +136,8 @@ argument_specs:
         elements: dict
       node_probe_expectations: &node_probe_expectations
         description:
-          - Write a canary and then batches under a guard, open the connections of O(node_expect) before and after the write, and roll back if one
-            stops working. It is off unless you set it. See docs/real-connections.md.
+          - Write a canary and then batches under a guard, open the connections of O(node_expect) before and after the
+            write, and roll back if one stops working. It is off unless you set it. See docs/expectations.md.
         type: bool
       node_guard: &node_guard
         description:
