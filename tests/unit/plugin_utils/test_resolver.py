@@ -84,6 +84,10 @@ def test_null_is_not_set_and_weakens_nothing_silently(playbook, warnings):
 def test_an_empty_text_is_an_error_or_gets_a_warning(playbook, warnings):
     for name in sorted(variables_of(playbook)):
         variables = play(playbook, {name: ""})
+        # A question in a survey of AWX can be left blank.
+        if name == "nodenet_accept":
+            assert resolve(variables, name) == []
+            continue
         if not VARIABLES[name].may_be_empty:
             with pytest.raises(AnsibleActionFail, match=rf"^(node1: )?{name}\b"):
                 check_playbook_values(variables)
@@ -93,6 +97,10 @@ def test_an_empty_text_is_an_error_or_gets_a_warning(playbook, warnings):
         # The empty string is the default of the others, in their role or module.
         if name.startswith("nodenet_"):
             assert warnings.pop().startswith(f"{name} is an empty string")
+
+
+def test_accepted_names_can_have_a_line_each():
+    assert resolve(play("apply", {"nodenet_accept": "a/b\r\n\nc/d,e/f\n"}), "nodenet_accept") == ["a/b", "c/d", "e/f"]
 
 
 @pytest.mark.parametrize("playbook", ["plan", "apply"])

@@ -59,7 +59,7 @@ def _after_failure(host: str, result: Mapping[str, Any], rollback: Mapping[str, 
                                       "node rolls back by itself when its guard expires.")
     if rollback.get("not_restored"):
         return outcomes.FAILED, f". The guard has ended, but {'; '.join(rollback['not_restored'])}."
-    if not rollback.get("skipped"):
+    if not rollback.get("not_armed"):
         return outcomes.ROLLED_BACK, ". The node was rolled back."
     if result.get("unreachable_node"):
         return outcomes.UNREACHABLE, ""

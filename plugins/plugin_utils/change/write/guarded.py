@@ -248,7 +248,7 @@ def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, An
     """
     record, write = modules.record, modules.record.write
     write.failure, record.written = describe_failure(failure), {}
-    result: dict[str, Any] = {"skipped": True}
+    result: dict[str, Any] = {"not_armed": True}
     if write.stage == GuardStage.ARMED:
         result = modules.guard({"state": "rolled_back", "run_id": write.run_id})
     write.rollback = {key: value for key, value in result.items() if key != "diff"}

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -143,7 +142,7 @@ def _dictionary(name: str, value: Any) -> dict[str, Any]:
 def _list(name: str, value: Any) -> list[Any]:
     elements = VARIABLES[name].elements
     if name == _FROM_SURVEY and isinstance(value, str) and not value.lstrip().startswith("["):
-        value = [item for item in re.split("[,\r\n]", value) if item.strip()]
+        value = ",".join(line for line in value.splitlines() if line.strip()) or []
     try:
         items = check_type_list(given_arguments({name: {"type": "list"}}, {name: value})[name])
     except TypeError:

@@ -23,7 +23,7 @@ def test_the_headline_tells_broken_expectations_from_unknown_ones():
 
 def test_a_port_that_a_process_loses_has_the_address_of_the_node():
     change = Change("dev/git:ssh", "tcp", "", "anywhere", (), (), (), "", "dev/git:ssh", is_loss=True, port=22,
-                    host_ports=("22/tcp",))
+                    host_ports=("22/tcp",), failure="displaced")
     changes = [change._replace(addresses=("10.96.0.22",)), change._replace(node_addresses=("192.0.2.11",))]
     [line] = effect_lines([CausedChange("node1", one) for one in changes], ["node1"])
     assert line.text == "dev/git 10.96.0.22:22, 192.0.2.11:22: a process of the node loses port 22/tcp"
