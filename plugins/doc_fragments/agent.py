@@ -19,12 +19,12 @@ options:
     default: /var/lib/nodenet
   agent:
     description:
-      - Path on the node from which the node agent is installed.
+      - Internal. Path on the node from which the node agent is installed.
       - The module's action plugin selects the archive from which the module runs. Do not set this option in a task.
     type: path
   agent_sha256:
     description:
-      - SHA-256 checksum of the node agent.
+      - Internal. SHA-256 checksum of the node agent.
       - The module's action plugin sets this option. Do not set it in a task.
     type: str
 """

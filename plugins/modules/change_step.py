@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: change_step
-short_description: Check the variables of a playbook, or take a step of a review or a write
+short_description: "Internal: check the variables of a playbook, or take a step of a review or a write"
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

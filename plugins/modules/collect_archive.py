@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: collect_archive
-short_description: Save a cluster and the states of its nodes in one archive
+short_description: "Internal: save a cluster and the states of its nodes in one archive"
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

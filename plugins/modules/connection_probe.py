@@ -40,8 +40,8 @@ options:
     default: 3
   request:
     description:
-      - The connections of the playbooks C(metal.nodenet.verify) and C(metal.nodenet.explain), instead of the other
-        options. Do not set it in a task.
+      - Internal. The connections of the playbooks C(metal.nodenet.verify) and C(metal.nodenet.explain), instead of the
+        other options. Do not set it in a task.
     type: str
 attributes:
   check_mode:

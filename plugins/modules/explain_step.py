@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: explain_step
-short_description: Do one step of the playbook explain
+short_description: "Internal: do one step of the playbook explain"
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: follow_configuration
-short_description: Check the options and credentials of the role follow
+short_description: "Internal: check the options and credentials of the role follow"
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

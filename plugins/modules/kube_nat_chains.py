@@ -40,6 +40,13 @@ description:
     of the other mode, the run first writes and verifies the new rules, and then removes the old ones. No connection
     fails meanwhile, and established connections keep their endpoints. If a step fails, the node gets its old rules
     again. Clients of a Service with session affinity may reach another endpoint.
+seealso:
+  - module: metal.nodenet.calico_masq
+    description: Masquerades the traffic that leaves the pod networks.
+  - module: metal.nodenet.floating_ip
+    description: Forwards an external address to one pod.
+  - module: metal.nodenet.service_loop_block
+    description: Drops packets to unused service addresses.
 extends_documentation_fragment:
   - metal.nodenet.netfilter
   - metal.nodenet.cluster
@@ -221,8 +228,8 @@ options:
     default: true
   review:
     description:
-      - In check mode on a node, also describe the changes apart from endpoints. The playbooks set this option for
-        C(nodenet_current_endpoints). The form of that description is internal.
+      - Internal. In check mode on a node, also describe the changes apart from endpoints. The playbooks set this option
+        for C(nodenet_current_endpoints). The form of that description is internal.
     type: bool
     default: false
   allow_empty:
@@ -387,40 +394,124 @@ remembered:
   returned: with O(remember=true)
   type: bool
 traffic:
-  description:
-    - What the plan changes for new connections. Computed from all rules on the node, also those of other programs.
-    - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
-      effect, see O(refuse), and C(losses) the number of those with C(loss).
-    - C(changes) has the first 100 changes, the losses first. The C(subject) of a change is its service,
-      or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
-    - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
-      do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
-      C(affinity) is true if clients keep their endpoint.
-    - C(loss) is true if connections fail that could work before. C(unused) is true for the addresses and ports of a
-      range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
-      about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
-    - A change of a Service has the C(addresses) and C(port) of its frontend, and C(frontend) says whether that is
-      V(added), V(removed) or V(kept). A node port has no addresses. If it opens or closes on some addresses of the
-      node, C(node_addresses) has these, or C(stopped_addresses) if a rule stops the connections that it does not
-      translate. C(interfaces) names those on which a filter ends or begins masquerading.
-    - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
-      V(no-pod), V(foreign-source) or V(displaced), and C(failing_clients) has the kinds of their clients.
-      C(covered_hosts) names the hosts in new pools that pods lose, and C(host_ports) the ports of the node's own
-      processes that no longer get the connections. C(reason) says what stops them, or why they are not masqueraded.
-    - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
-      them. Both can be missing.
-    - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from
-      another network, and the C(services) with endpoints there. Its hosts may have no route to that address. The key
-      is missing if there is no such network.
-    - C(lifts) says what kept the clients out before. It is V(source-ranges), V(blocked-range), V(node-addresses) for a
-      node port that was closed on these addresses, or V(no-frontend) for an address that the Service did not have. It
-      is missing for other changes, such as a Service that gets endpoints, and for the first rules of a node.
-    - C(unlisted) has the losses, unknown effects, changes for floating IPs and changes with C(other_networks) or
-      C(lifts) that C(changes) has no room for, without their chains. It is missing if there are none.
-    - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
-      plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
+  description: What the plan changes for new connections. Computed from all rules on the node, also those of other
+    programs.
   returned: in check mode, if something changes
   type: dict
+  contains:
+    count:
+      description: The number of changes. It is 0 if only the form of the rules changes.
+      type: int
+    effects:
+      description: The number of changes by effect, see O(refuse).
+      type: dict
+    losses:
+      description: The number of changes with C(loss).
+      type: int
+    complete:
+      description: False if there may be more changes, also if C(count) is 0.
+      type: bool
+    unfinished:
+      description: Why the comparison is not complete. The plan affects more than 200 destinations, the budget is used
+        up, or too many rules cannot be evaluated.
+      type: str
+    unlisted:
+      description: The losses, unknown effects, changes for floating IPs and changes with C(other_networks) or C(lifts)
+        that C(changes) has no room for, without their chains. It is missing if there are none.
+      type: list
+      elements: dict
+    changes:
+      description: The first 100 changes, the losses first. A key that does not apply to a change can be missing.
+      type: list
+      elements: dict
+      contains:
+        subject:
+          description: The service, or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the
+            outside).
+          type: str
+        text:
+          description: The change as one line.
+          type: str
+        loss:
+          description: Whether connections fail that could work before.
+          type: bool
+        before:
+          description: What happens to the connections now. C(masqueraded) is true if all of them get a new source
+            address. If only some do, C(masqueraded_from) names their clients. C(source) is the new address, unless it
+            is that of the node. C(affinity) is true if clients keep their endpoint.
+          type: list
+          elements: dict
+        after:
+          description: What happens to them after the run, with the keys of C(before).
+          type: list
+          elements: dict
+        unused:
+          description: True for the addresses and ports of a range that no Service has.
+          type: bool
+        entries:
+          description: The changed floating IPs, pools and blocked ranges that the change is about.
+          type: list
+          elements: str
+        foreign_sources:
+          description: New source addresses that the node does not have.
+          type: list
+          elements: str
+        addresses:
+          description: The addresses of a Service's frontend. A node port has none.
+          type: list
+          elements: str
+        port:
+          description: The port of that frontend.
+          type: int
+        frontend:
+          description: Whether that frontend is V(added), V(removed) or V(kept).
+          type: str
+        node_addresses:
+          description: The addresses of the node on which a node port opens or closes.
+          type: list
+          elements: str
+        stopped_addresses:
+          description: Replaces C(node_addresses) if a rule stops the connections that are not translated.
+          type: list
+          elements: str
+        interfaces:
+          description: The interfaces on which a filter ends or begins masquerading.
+          type: list
+          elements: str
+        failure:
+          description: How connections fail afterwards. It is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
+            V(no-pod), V(foreign-source) or V(displaced).
+          type: str
+        failing_clients:
+          description: The kinds of clients that fail.
+          type: list
+          elements: str
+        reason:
+          description: What stops the connections, or why they are not masqueraded.
+          type: str
+        covered_hosts:
+          description: The hosts in new pools that pods lose.
+          type: list
+        host_ports:
+          description: The ports of the node's own processes that no longer get the connections.
+          type: list
+        floating_ip:
+          description: The floating IP that the connections go to.
+          type: str
+        only_from_node:
+          description: True if only the node opens the connections.
+          type: bool
+        other_networks:
+          description: Each C(network) of the node in which the connections begin to use a fixed C(source) from another
+            network, and the C(services) with endpoints there. Its hosts may have no route to that address.
+          type: list
+          elements: dict
+        lifts:
+          description: What kept the clients out before. It is V(source-ranges), V(blocked-range), V(node-addresses) for
+            a node port that was closed on these addresses, or V(no-frontend) for an address that the Service did not
+            have. It is missing for other changes, such as a Service that gets endpoints, and for the first rules of a
+            node.
+          type: str
   sample:
     complete: true
     unfinished: ''

@@ -53,7 +53,7 @@ options:
     default: 10
   request:
     description:
-      - The data that the node needs for the comparison.
+      - Internal. The data that the node needs for the comparison.
       - The module's action plugin sets this option. Do not set it in a task.
     type: str
 attributes:

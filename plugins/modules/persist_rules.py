@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: persist_rules
-short_description: Do the work of the role persistence
+short_description: "Internal: do the work of the role persistence"
 version_added: 0.3.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: prepare_node
-short_description: Do the work of the role prerequisites
+short_description: "Internal: do the work of the role prerequisites"
 version_added: 0.3.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

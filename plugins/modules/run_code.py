@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: run_code
-short_description: Run another module of the collection on a node
+short_description: "Internal: run another module of the collection on a node"
 version_added: 0.6.0
 author:
   - the metal.nodenet authors (!UNKNOWN)

@@ -19,6 +19,13 @@ description:
     its gateway until its time to live expires. The module drops or rejects such packets.
   - Packets to existing services are not affected, because their destination has already been translated. Do not include
     service addresses that other components handle, such as a separate load balancer.
+seealso:
+  - module: metal.nodenet.kube_nat_chains
+    description: Writes kube-proxy's rules for Services.
+  - module: metal.nodenet.calico_masq
+    description: Masquerades the traffic that leaves the pod networks.
+  - module: metal.nodenet.floating_ip
+    description: Forwards an external address to one pod.
 extends_documentation_fragment:
   - metal.nodenet.netfilter
   - metal.nodenet.calico
@@ -112,16 +119,26 @@ diff:
   type: list
   elements: dict
   sample:
-    - before_header: ipv4 nat
-      after_header: ipv4 nat
-      before: "# KUBE-SVC-4HWD6WD2BXF6N7ZC: default/web:p80 (tcp)\n…"
-      after: "# KUBE-SVC-4HWD6WD2BXF6N7ZC: default/web:p80 (tcp)\n…"
+  - before_header: ipv4 filter
+    after_header: ipv4 filter
+    before: |
+      …
+      # cali-cidr-block
+    after: |
+      …
+      -A cali-cidr-block -d 203.0.113.0/24 … -j DROP
 detected:
   description: Value and source of each option that the module detected because the task did not set it. The source is
     V(default) if no other one was found.
   returned: for O(state=present) and O(state=rendered)
   type: dict
-  sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+  sample:
+    action:
+      value: drop
+      source: default
+    insert_mode:
+      value: insert
+      source: default
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode
@@ -137,14 +154,18 @@ differences:
     - C(cause) is there if an option, another version of kube-proxy, or a flushed table explains differences.
   returned: in check mode, if something differs
   type: dict
-  sample: {cause: 'masquerade_bit: 14 is set, but the rules on the node use 20',
-           changed: {count: 2, names: [KUBE-MARK-MASQ, KUBE-POSTROUTING]}}
+  sample:
+    missing:
+      count: 3
+      names:
+      - cali-FORWARD
+      - cali-cidr-block
+      - …
 notes:
   description: What is unusual on the node but right, so that the module changes nothing because of it.
   returned: for O(state=present) and O(state=absent)
   type: list
   elements: str
-  sample: ['ipv4 nat: 18 chains are no longer used. …']
 not_compared:
   description: Why the module did not compare the rules of this node.
   returned: in check mode, if there is nothing to compare, for example because kube-proxy runs in IPVS mode
@@ -159,7 +180,6 @@ option_changes:
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict
-  sample: [{name: mode, before: nftables, after: iptables}]
 plan:
   description: Number of chains, rules, set members and connection-tracking flows that are added, changed and removed.
   returned: for O(state=present) and O(state=absent)
@@ -178,8 +198,6 @@ stale_flows:
   returned: for O(state=present) and O(state=absent)
   type: list
   elements: dict
-  sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
-            reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
 is_node:
   description: Always V(false). The host gets rules all the same, as a node without pods.
   returned: if O(cluster) has Nodes, and none of them is this host
@@ -195,59 +213,133 @@ remembered:
   returned: with O(remember=true)
   type: bool
 traffic:
-  description:
-    - What the plan changes for new connections. Computed from all rules on the node, also those of other programs.
-    - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
-      effect, see O(refuse), and C(losses) the number of those with C(loss).
-    - C(changes) has the first 100 changes, the losses first. The C(subject) of a change is its service,
-      or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
-    - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
-      do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
-      C(affinity) is true if clients keep their endpoint.
-    - C(loss) is true if connections fail that could work before. C(unused) is true for the addresses and ports of a
-      range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
-      about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
-    - A change of a Service has the C(addresses) and C(port) of its frontend, and C(frontend) says whether that is
-      V(added), V(removed) or V(kept). A node port has no addresses. If it opens or closes on some addresses of the
-      node, C(node_addresses) has these, or C(stopped_addresses) if a rule stops the connections that it does not
-      translate. C(interfaces) names those on which a filter ends or begins masquerading.
-    - If connections fail afterwards, C(failure) is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
-      V(no-pod), V(foreign-source) or V(displaced), and C(failing_clients) has the kinds of their clients.
-      C(covered_hosts) names the hosts in new pools that pods lose, and C(host_ports) the ports of the node's own
-      processes that no longer get the connections. C(reason) says what stops them, or why they are not masqueraded.
-    - C(floating_ip) is the floating IP that the connections go to. C(only_from_node) is true if only the node opens
-      them. Both can be missing.
-    - C(other_networks) has each C(network) of the node in which the connections begin to use a fixed C(source) from
-      another network, and the C(services) with endpoints there. Its hosts may have no route to that address. The key
-      is missing if there is no such network.
-    - C(lifts) says what kept the clients out before. It is V(source-ranges), V(blocked-range), V(node-addresses) for a
-      node port that was closed on these addresses, or V(no-frontend) for an address that the Service did not have. It
-      is missing for other changes, such as a Service that gets endpoints, and for the first rules of a node.
-    - C(unlisted) has the losses, unknown effects, changes for floating IPs and changes with C(other_networks) or
-      C(lifts) that C(changes) has no room for, without their chains. It is missing if there are none.
-    - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
-      plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
+  description: What the plan changes for new connections. Computed from all rules on the node, also those of other
+    programs.
   returned: in check mode, if something changes
   type: dict
-  sample:
-    complete: true
-    unfinished: ''
-    count: 1
-    losses: 0
-    effects: {endpoints: 1}
+  contains:
+    count:
+      description: The number of changes. It is 0 if only the form of the rules changes.
+      type: int
+    effects:
+      description: The number of changes by effect, see O(refuse).
+      type: dict
+    losses:
+      description: The number of changes with C(loss).
+      type: int
+    complete:
+      description: False if there may be more changes, also if C(count) is 0.
+      type: bool
+    unfinished:
+      description: Why the comparison is not complete. The plan affects more than 200 destinations, the budget is used
+        up, or too many rules cannot be evaluated.
+      type: str
+    unlisted:
+      description: The losses, unknown effects, changes for floating IPs and changes with C(other_networks) or C(lifts)
+        that C(changes) has no room for, without their chains. It is missing if there are none.
+      type: list
+      elements: dict
     changes:
-      - subject: default/web:http
-        service: default/web:http
-        protocol: tcp
-        destination: 10.96.0.80:80
-        source: anywhere
-        effects: [endpoints]
-        loss: false
+      description: The first 100 changes, the losses first. A key that does not apply to a change can be missing.
+      type: list
+      elements: dict
+      contains:
+        subject:
+          description: The service, or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the
+            outside).
+          type: str
+        text:
+          description: The change as one line.
+          type: str
+        loss:
+          description: Whether connections fail that could work before.
+          type: bool
         before:
-          - {result: delivered, endpoint: '10.244.1.5:80', percent: 100.0, masqueraded: false, chains: [KUBE-SVC-…]}
+          description: What happens to the connections now. C(masqueraded) is true if all of them get a new source
+            address. If only some do, C(masqueraded_from) names their clients. C(source) is the new address, unless it
+            is that of the node. C(affinity) is true if clients keep their endpoint.
+          type: list
+          elements: dict
         after:
-          - {result: delivered, endpoint: '10.244.2.7:80', percent: 100.0, masqueraded: false, chains: [KUBE-SVC-…]}
-        text: 'default/web:http 10.96.0.80:80 from anywhere: 10.244.1.5:80 100 % → 10.244.2.7:80 100 %'
+          description: What happens to them after the run, with the keys of C(before).
+          type: list
+          elements: dict
+        unused:
+          description: True for the addresses and ports of a range that no Service has.
+          type: bool
+        entries:
+          description: The changed floating IPs, pools and blocked ranges that the change is about.
+          type: list
+          elements: str
+        foreign_sources:
+          description: New source addresses that the node does not have.
+          type: list
+          elements: str
+        addresses:
+          description: The addresses of a Service's frontend. A node port has none.
+          type: list
+          elements: str
+        port:
+          description: The port of that frontend.
+          type: int
+        frontend:
+          description: Whether that frontend is V(added), V(removed) or V(kept).
+          type: str
+        node_addresses:
+          description: The addresses of the node on which a node port opens or closes.
+          type: list
+          elements: str
+        stopped_addresses:
+          description: Replaces C(node_addresses) if a rule stops the connections that are not translated.
+          type: list
+          elements: str
+        interfaces:
+          description: The interfaces on which a filter ends or begins masquerading.
+          type: list
+          elements: str
+        failure:
+          description: How connections fail afterwards. It is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
+            V(no-pod), V(foreign-source) or V(displaced).
+          type: str
+        failing_clients:
+          description: The kinds of clients that fail.
+          type: list
+          elements: str
+        reason:
+          description: What stops the connections, or why they are not masqueraded.
+          type: str
+        covered_hosts:
+          description: The hosts in new pools that pods lose.
+          type: list
+        host_ports:
+          description: The ports of the node's own processes that no longer get the connections.
+          type: list
+        floating_ip:
+          description: The floating IP that the connections go to.
+          type: str
+        only_from_node:
+          description: True if only the node opens the connections.
+          type: bool
+        other_networks:
+          description: Each C(network) of the node in which the connections begin to use a fixed C(source) from another
+            network, and the C(services) with endpoints there. Its hosts may have no route to that address.
+          type: list
+          elements: dict
+        lifts:
+          description: What kept the clients out before. It is V(source-ranges), V(blocked-range), V(node-addresses) for
+            a node port that was closed on these addresses, or V(no-frontend) for an address that the Service did not
+            have. It is missing for other changes, such as a Service that gets endpoints, and for the first rules of a
+            node.
+          type: str
+  sample:
+    count: 1
+    losses: 1
+    effects:
+      dropped: 1
+    changes:
+    - subject: blocked range 203.0.113.0/24
+      loss: true
+      text: 'blocked range 203.0.113.0/24 from other hosts: forwarded → dropped'
 timings:
   description: Duration of each phase in seconds.
   returned: when the module has read the node's rules

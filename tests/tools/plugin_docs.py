@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Generates documentation that would otherwise have to be written twice:
 
-- RETURN of the modules that manage rules, from the doc fragment netfilter
+- RETURN of the modules that manage rules, from the doc fragment netfilter and calico_samples.yml
 - docs/modules/*.md and docs/plugins/*.md, from the documentation in the plugins
 - docs/modules/shared.md, from the doc fragments of the modules that manage rules
 - docs/playbooks.md, from the comment at the top of each playbook
@@ -22,6 +22,7 @@ import sys
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
+from textwrap import indent
 from typing import Any
 
 import yaml
@@ -49,8 +50,9 @@ PUBLIC = {WRITING: (*RULE_MODULES, SHARED, "ipvs_cleanup"),
           CHANGING: ("plan_report", "commit_guard", "node_agent"),
           FILTERS: ("compact_hosts", "differing_hosts", "node_hosts", "read_plan")}
 INTERNAL_NOTE = "The collection's playbooks and roles run these steps. You do not need them in your own."
-#: The description of an option has this sentence if the page leaves the option out.
-NOT_FOR_TASKS = "Do not set it in a task."
+#: The description of an option begins with this word if the page leaves the option out.
+NOT_FOR_TASKS = "Internal."
+_SAMPLES_ABOUT_SERVICES = ("diff", "detected", "differences", "notes", "option_changes", "stale_flows", "traffic")
 _documentation = re.compile(r'^DOCUMENTATION = r"""(.*?)"""', re.DOTALL | re.MULTILINE)
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
 _markup = re.compile(r"\b(RV|O|V|C|I|B|E|M|P)\(((?:[^()]|\([^()]*\))*)\)")
@@ -115,7 +117,25 @@ def _modules() -> Iterator[tuple[Path, str]]:
     for path in (TOP / "plugins/modules").glob("*.py"):
         text = path.read_text(encoding="utf-8")
         if "  - metal.nodenet.netfilter\n" in text:
-            yield path, _return.sub(lambda _old: ModuleDocFragment.RETURN, text)
+            start, end = _return.search(text).span()
+            yield path, text[:start] + _return_block(path.stem) + text[end:]
+
+
+def _return_block(module: str) -> str:
+    """Return RETURN of a rule module. A Calico module gets its own samples in place of those about Services."""
+    if module not in CALICO_MODULES:
+        return ModuleDocFragment.RETURN
+    samples = yaml.safe_load((TOP / "tests/tools/calico_samples.yml").read_text(encoding="utf-8"))[module]
+    blocks = []
+    for block in re.split(r"(?m)^(?=\w)", ModuleDocFragment.RETURN):
+        name = block.partition(":")[0]
+        if name in _SAMPLES_ABOUT_SERVICES:
+            block = block.partition("\n  sample:")[0] + "\n"
+        if name in samples:
+            sample = yaml.dump({"sample": samples[name]}, Dumper=_Dumper, sort_keys=False, allow_unicode=True)
+            block += indent(sample, "  ")
+        blocks.append(block)
+    return "".join(blocks)
 
 
 def _written() -> Iterator[Path]:
@@ -197,7 +217,7 @@ def _shared_page(documented: dict[str, Any]) -> str:
         "Attributes": [_attributes(common["attributes"])],
         "Notes on all modules": [_list(common["notes"])],
         "Notes on the Calico modules": [_list([note for note in calico["notes"] if note not in common["notes"]])],
-        "Return values": list(_returns(common["return"])),
+        "Return values": list(_returns(documented[NAMESPACE + RULE_MODULES[0]]["return"])),
     })
 
 
@@ -206,8 +226,7 @@ def _inherited(name: str, found: dict[str, Any]) -> dict[str, Any]:
     doc, source = found["doc"], _module_file(name)
     lists = {key: [text for text in doc[key] if text not in _own_documentation(source).get(key, ())]
              for key in ("notes", "requirements")}
-    return {**lists, "options": _own_and_shared(doc["options"], source)[1], "attributes": doc["attributes"],
-            "return": found["return"]}
+    return {**lists, "options": _own_and_shared(doc["options"], source)[1], "attributes": doc["attributes"]}
 
 
 def _joined(head: list[str], sections: dict[str, list[str]]) -> str:
@@ -228,7 +247,7 @@ def _own_and_shared(options: dict[str, Any], source: Path) -> tuple[dict[str, An
     Options that only an action plugin may set are left out.
     """
     public = {name: option for name, option in sorted(options.items())
-              if NOT_FOR_TASKS not in " ".join(_lines(option["description"]))}
+              if not _lines(option["description"])[0].startswith(NOT_FOR_TASKS)}
     own = {name: public.pop(name) for name in _own_documentation(source).get("options") or () if name in public}
     return own, public
 
