@@ -41,9 +41,10 @@ nav:
       - Recipes: guide/recipes.md
       - Molecule: guide/molecule.md
   - Change windows:
-      - Try a change window: tutorial.md
       - Change window: runbook.md
+      - Troubleshooting: troubleshooting.md
       - Run in CI: ci.md
+      - Run in AWX: awx.md
       - Replace kube-proxy: follow.md
       - Switch to nftables: nftables.md
   - Diagnose:
@@ -70,10 +71,10 @@ nav:
           - follow: roles/follow/README.md
       - Concepts: concepts.md
       - Input of the modules: writing-rules.md
+      - Index of variables: variable-index.md
       - Variables: variables.md
       - Plans and effects: plans.md
       - Expectations: expectations.md
-      - Real connections around a write: real-connections.md
       - The Molecule scenario: molecule.md
       - Playbooks: playbooks.md
       - Codes: findings.md
@@ -90,6 +91,7 @@ nav:
       - Architecture: architecture.md
       - Design notes: develop/design-notes.md
       - Extend and debug: develop/extending.md
+      - Budgets: develop/budgets.md
       - Real programs: develop/real-programs.md
       - Lives of a fleet: develop/lives.md
       - Scenarios: scenarios.md

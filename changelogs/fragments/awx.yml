@@ -1,7 +1,7 @@
 ---
 minor_changes:
   - >-
-    AWX - A review sets the statistic ``nodenet_review_plan``, which ``nodenet_plan`` accepts in place of a path. A
+    Change windows (AWX) - A review sets the statistic ``nodenet_review_plan``, which ``nodenet_plan`` accepts in place of a path. A
     write sets ``nodenet_write_run`` and ``nodenet_write_hosts``. In a job of AWX, the printed advice names these
     variables.
   - >-

@@ -120,7 +120,8 @@ class StateDir:
         try:
             value = json.loads(text)
         except ValueError as error:
-            raise StateError(f"{path} is damaged: {error}. Read docs/runbook.md#events before you remove it") from None
+            raise StateError(f"{path} is damaged: {error}. "
+                             "Read docs/troubleshooting.md#events before you remove it") from None
         return _format_of(*parts).read(value, path)
 
     def write_json(self, value: dict[str, Any], *parts: str) -> None:

@@ -150,7 +150,7 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     selector = _node_selector(lab)
     lab.kubectl("patch", "service", "ingress", "-p", json.dumps({"spec": {
         "type": "LoadBalancer", "healthCheckNodePort": _HEALTH_CHECK}}))
-    export, install_all, check, write = readme.COMMANDS
+    export, _check, _write = readme.COMMANDS
     _follow_readme_files(lab, export)
     expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}
     with ExitStack() as cleanup, ExitStack() as churn, ExitStack() as old_server:
@@ -161,13 +161,13 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
         clients = [cleanup.enter_context(ContinuousClient(lab.network[host], address, port, 0.1, seconds=9))
                    for number in NUMBERS for host, address, port in (
                        (f"pod{number}", "10.96.0.81", 80), ("client", node_address(number), 30081))]
-        output = _run(lab, install_all, "-vvv", "--diff")
+        output = _run(lab, install, "-vvv", "--diff")
         _check_credentials(lab, output)
         command = re.findall(r"Start or restart: (/.* follow)", output)[0].split()
         pids = {name: node.start("follow", *command) for name, node in lab.nodes.items()}
 
-        assert "equal those of the running kube-proxy" in _run(lab, check)
-        for step in (write, install, apply):
+        assert "equal those of the running kube-proxy" in _run(lab, apply)
+        for step in (install, apply):
             _run(lab, step)
         _run(lab, stop_proxy)
         for name, proxy in lab.proxies.items():

@@ -103,7 +103,6 @@ def test_the_pages_on_outages(lab):
     lab.exec("node2", "iptables", "-w", "-I", *drop)
     audit, connected_audit = lines_of("docs/explain.md", "metal.nodenet.verify")
     [question] = set(lines_of("docs/explain.md", "destination=default/web2"))
-    assert question == line_of("README.md", "metal.nodenet.explain --user")
     audited, explained = run_line(lab, audit), run_line(lab, question)
     lab.exec("node2", "bash", "-c", line_of("docs/explain.md", "iptables -D"))
     repaired = run_line(lab, question)

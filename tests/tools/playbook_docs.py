@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from itertools import groupby, takewhile
 from pathlib import Path
 from textwrap import dedent
@@ -40,6 +41,13 @@ def playbooks_page() -> str:
         comment = "\n".join(line[2:] for line in takewhile(lambda line: line.startswith("#"), lines))
         parts += [f"## metal.nodenet.{name}", *(_block(name, block) for block in re.split(r"\n\n+", comment))]
     return "\n\n".join(parts) + "\n"
+
+
+def index_entries() -> Iterator[tuple[str, str, str]]:
+    """Yield the name of each variable, a link to each playbook's row for it, and the description there."""
+    for name, variable in VARIABLES.items():
+        for playbook, text in variable.rows.items():
+            yield name, f"[{playbook}](playbooks.md#{playbook}-{name})", _NAME.sub(r"`\g<0>`", text.splitlines()[0])
 
 
 def _block(playbook: str, block: str) -> str:

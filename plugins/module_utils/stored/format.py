@@ -46,7 +46,7 @@ class Format(NamedTuple):
         """Return the parsed file ``path`` in the current format, without the version. Raises ``StateError``."""
         if not isinstance(stored, dict):
             raise StateError(f"{path} is damaged: it has no JSON object. "
-                             "Read docs/runbook.md#events before you remove it")
+                             "Read docs/troubleshooting.md#events before you remove it")
         content = dict(stored)
         version = content.pop(self.key, 1)
         if isinstance(version, bool) or not isinstance(version, int) or version < 1:

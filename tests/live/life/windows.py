@@ -118,7 +118,7 @@ class Windows:
         change = Change(old, new, _losses(old, new),
                         {host for host in old if model.nodes[host].shares_objects or model.nodes[host].keeps_objects},
                         (self._controller.folder / "cluster.json").read_text(),
-                        # docs/real-connections.md: a plan pins node_probe_expectations.
+                        # docs/expectations.md: a plan pins node_probe_expectations.
                         {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays)
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 
@@ -262,7 +262,7 @@ class Windows:
     def _ended_guards(self, earlier: dict[str, dict[str, Any]]) -> tuple[list[str], list[str]]:
         """Return the hosts that have had a guard since ``earlier``, and those of them that were rolled back.
 
-        docs/real-connections.md, "What is rolled back": a failure undoes its whole batch. The role chooses the batches,
+        docs/expectations.md, "What is rolled back": a failure undoes its whole batch. The role chooses the batches,
         so the nodes tell which of them have confirmed. The check of the connections then shows whether that is true.
         """
         machines = self._world.machines

@@ -107,7 +107,8 @@ def test_messages_in_the_manual_exist() -> None:
     # Join Python texts that continue on the next line, then ignore line breaks.
     code = " ".join(re.sub(r'"\s*\n\s*f?"', "", _text(path)) for path in sources)
     code = re.sub(r"\s+", " ", code)
-    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/runbook.md").partition("## Messages")[2], re.MULTILINE)
+    section = _text(_TOP / "docs/troubleshooting.md").partition("## Messages")[2]
+    rows = re.findall(r"^\| (.*?) \|", section, re.MULTILINE)
     messages = [message for row in rows for message in _code(row)]
     assert messages
     for message in messages:

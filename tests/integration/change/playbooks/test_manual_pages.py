@@ -18,10 +18,7 @@ from support.harness.fleet import TOP
 from support.harness.manual_page import blocks_of, matches, with_outputs, wrong_outputs
 from support.networks.reviewed_site import Site
 
-PAGES = [
-    "preview.md",
-    "tutorial.md",
-]
+PAGES = ["preview.md"]
 
 
 @pytest.mark.slow
