@@ -1218,8 +1218,137 @@ releases:
     release_date: '2027-01-03'
   0.11.0:
     changes:
+      breaking_changes:
+        - Change windows - The default batches of ``apply`` have no more nodes than
+          Ansible has forks. For larger ones, raise ``--forks`` or set ``nodenet_serial``.
+          The old and the new node of a floating IP share a batch, whatever its size.
+        - 'Molecule - If the variables refuse losses, a change without a review fails.
+          So does one whose playbook no longer reaches a host. Accept them with ``Accept-Loss:
+          no-review`` or with the host''s name. To get the roles of the base installed,
+          delete the CI file and run ``molecule_init`` again.'
+        - Roles - A real run fails on a node with the armed guard of another run,
+          even if it has nothing to change. If your play arms that guard itself, name
+          it in ``node_guard``.
+        - 'Roles - With ``node_probe_expectations``, one play is no longer one batch.
+          To write all its nodes at once, set ``nodenet_serial: 100%``. The role now
+          reads that variable, and its review pins it. A ``site.yml`` with a review
+          play and ``serial`` keeps working, and you can remove both.'
+      bugfixes:
+        - Change windows (preview) - With the Pods of only some namespaces, a Service
+          in another one seemed to have no endpoints.
+        - Change windows (real connections) - A DNS server that only said SERVFAIL
+          after the write counted as working.
+        - Change windows (real connections) - A broken write was confirmed if its
+          source pod had ended. Another pod now takes its place.
+        - Change windows (real connections) - A connection that a new sysctl had broken
+          counted as failing before the write.
+        - Change windows (real connections) - A floating IP that moved to a dead pod
+          was confirmed.
+        - Change windows (real connections) - A write was confirmed although it had
+          cut pods off, if they were then no longer ready.
+        - Change windows (real connections) - An entry that the review called ``UNMET``
+          counted as working if another pod answered.
+        - Change windows (real connections) - The connections could trip ``ufw limit``,
+          undo a harmless write, and lock out a pod or Ansible.
+        - Change windows (remove) - It failed if ``node_cluster`` was a list or a
+          directory.
+        - Change windows - A floating IP that moved to a node in a later batch was
+          down between the two batches.
+        - Change windows - With more nodes in a batch than forks, guards could expire
+          during a harmless write.
+        - Follow - After the handover and a reboot, a large server had a quarter of
+          kube-proxy's table of connections.
+        - Follow - Without the right to read Pods, a floating IP kept its old address
+          without a warning. Runs, reviews, audits and the log now name ``nodenet_follow_floating_ips``.
+        - Modules (floating_ip) - After an export with a selector, with only some
+          namespaces or of an earlier time, a running pod lost its floating IP, and
+          the run succeeded. The node now keeps the rule, and the error says what
+          to export.
+        - Modules - a null for a restriction, such as ``nodeport_addresses``, passed
+          on a node that detects the same value, as after a handover from kube-proxy.
+          That node reported a change while the others refused, and no longer had
+          a restriction of its own. It now refuses, too.
+        - Modules - after a reboot or a rollback, a null for ``enabled`` of ``floating_ip``,
+          or for ``workload_prefixes`` or ``exclude_interfaces`` of ``calico_host_ips``,
+          lifted the restriction if Felix's configuration had another value. If you
+          set one of them, the first run of this version can report a changed configuration,
+          which records that.
+        - Modules - the error for a mapping of ``floating_ip`` whose ``internal``
+          is null named neither the variable nor the item.
+        - Molecule - A branch that was behind ``NODENET_BASE`` got a false loss. It
+          is now compared with the merge base.
+        - Molecule - A pull request that dropped a Galaxy role passed with a lost
+          Service.
+        - Molecule - A role in one of Ansible's default directories, or a missing
+          one, gave a syntax error in a template.
+        - Molecule - A task of your playbook failed after 30 minutes.
+        - Molecule - On GitLab, a branch pipeline compared a merge request with the
+          default branch instead of its target.
+        - Roles (review) - A Service could take a port from a container of Docker
+          or from a host port without a loss.
+        - Roles (review) - A pod of the node counted as reached although a routing
+          rule sent its packets into a VPN.
+        - Roles (review) - ``bridge-nf-call-iptables`` could cut off the node's virtual
+          machines without a loss in the review.
+        - Roles - A run after a cancelled job succeeded without changes, and the guard
+          of that job then removed the rules.
+        - Roles - If all changing hosts of a batch became unreachable, the next batch
+          was still written.
+        - Roles - The canary could be a node without changes, so that the first real
+          write broke a whole batch.
+      major_changes:
+        - 'Roles - With ``node_probe_expectations``, ``site.yml`` needs only one ordinary
+          play. The role judges all nodes once, and writes those that change: first
+          a canary, if possible one with pods, and then batches that fit the forks.'
+      minor_changes:
+        - Change windows (AWX) - A review sets the statistic ``nodenet_review_plan``,
+          which ``nodenet_plan`` accepts in place of a path. A write sets ``nodenet_write_run``
+          and ``nodenet_write_hosts``. In a job of AWX, the printed advice names these
+          variables.
+        - Change windows (real connections) - A client opens one connection before
+          the write and one after it, unless the run changes the endpoints of its
+          Service or the source that they see.
+        - Change windows (real connections) - The result says that only the TCP handshake
+          was tried, and names the entries whose source changes.
+        - Change windows - A guarded run of the role ends with the table of ``apply``.
+          Both add the command that undoes the run, and save ``result.md`` and ``result.json``
+          in ``nodenet_dir``.
+        - Change windows - A review or a guarded run warns if it repeats a change
+          that was rolled back, and says when and why.
+        - Change windows - The rollback of an unconfirmed write restores the sysctls
+          that it has changed, and their file.
+        - Change windows - ``nodenet_accept`` can have a name in each line, and ``nodenet_rollback_run``
+          can be ``none``.
+        - Follow - It logs which floating IP has lost or regained its pod, and no
+          longer calls that rule missing.
+        - Follow - It raises ``nf_conntrack_max`` as kube-proxy does, and takes the
+          section ``conntrack`` of kube-proxy's configuration from the export. ``follow_conntrack``
+          overrides that.
+        - General - The manual has a page for troubleshooting, and an index of all
+          variables.
+        - General - The manual has tested settings for firewalld and ufw.
+        - Modules (floating_ip) - A mapping that names a pod of a Deployment, DaemonSet
+          or Job gets a warning.
+        - Modules - In ``ansible-doc``, internal modules and options begin with "Internal".
+        - Molecule - ``review.md`` begins with the verdict and the result of verify.
+          It names other tasks that change, removed expectations, refusals that are
+          switched off, and another version of the collection.
+        - Roles (review) - The review warns if ``serial`` separates the old and the
+          new node of a floating IP.
+        - Roles - A changing node needs five executions instead of eleven, and a pin
+          adds none.
+        - Roles - Notes of the steps ``prerequisites`` and ``persistence`` are printed
+          once for all hosts, after the recap.
       release_summary: The role runs the whole rollout in one play, and ends with
-        one result.
+        one result. Change windows can run in AWX.
     fragments:
       - 0.11.0.yml
+      - awx.yml
+      - docs.yml
+      - evidence.yml
+      - molecule-review.yml
+      - neighbours.yml
+      - null-limits.yml
+      - pods.yml
+      - rollout.yml
     release_date: '2027-01-03'
