@@ -21,4 +21,4 @@ def test_version_1_keeps_its_options_and_sets_no_timeouts(tmp_path: Path) -> Non
         "max_service_loss_percent": 40.0, "healthz_bind_address": "0.0.0.0:10256", "metrics_bind_address": "",
     }).encode(), "follow", "configuration.json")
     access = ApiAccess(("https://192.0.2.1:6443",), "/ca", "/token", "/crt", "/key", "api")
-    assert read_options(state) == FollowOptions(access, 2, 20, 40, 60, "0.0.0.0:10256", "", {})
+    assert read_options(state) == FollowOptions(access, 2, 20, 40, 60, "0.0.0.0:10256", "", {}, {})
