@@ -11,6 +11,7 @@ import shutil
 import tarfile
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.conntrack_settings import ConntrackOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import FollowOptions, read_options
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
@@ -49,7 +50,7 @@ def test_follow_keeps_its_options(folder):
     files = folder / "state/follow"
     access = ApiAccess(("https://127.0.0.1:6443",), f"{files}/ca.crt", f"{files}/token", "", "", "kubernetes")
     assert read_options(StateDir(str(folder / "state"))) == FollowOptions(
-        access, 0.2, 0.5, 40, 90, "127.0.0.1:20256", "127.0.0.1:20249", {"udp": 45}, {})
+        access, 0.2, 0.5, 40, 90, "127.0.0.1:20256", "127.0.0.1:20249", {"udp": 45}, ConntrackOptions())
 
 
 @pytest.mark.slow

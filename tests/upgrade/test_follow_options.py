@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.conntrack_settings import ConntrackOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import FollowOptions, read_options
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
@@ -21,4 +22,4 @@ def test_version_1_keeps_its_options_and_sets_no_timeouts(tmp_path: Path) -> Non
         "max_service_loss_percent": 40.0, "healthz_bind_address": "0.0.0.0:10256", "metrics_bind_address": "",
     }).encode(), "follow", "configuration.json")
     access = ApiAccess(("https://192.0.2.1:6443",), "/ca", "/token", "/crt", "/key", "api")
-    assert read_options(state) == FollowOptions(access, 2, 20, 40, 60, "0.0.0.0:10256", "", {}, {})
+    assert read_options(state) == FollowOptions(access, 2, 20, 40, 60, "0.0.0.0:10256", "", {}, ConntrackOptions())
