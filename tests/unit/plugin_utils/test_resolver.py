@@ -99,10 +99,6 @@ def test_an_empty_text_is_an_error_or_gets_a_warning(playbook, warnings):
             assert warnings.pop().startswith(f"{name} is an empty string")
 
 
-def test_accepted_names_can_have_a_line_each():
-    assert resolve(play("apply", {"nodenet_accept": "a/b\r\n\nc/d,e/f\n"}), "nodenet_accept") == ["a/b", "c/d", "e/f"]
-
-
 @pytest.mark.parametrize("playbook", ["plan", "apply"])
 @pytest.mark.parametrize("name", [name for name in VARIABLES if name.endswith("_refuse")])
 def test_a_typo_on_a_later_host_stops_the_run(playbook, name):

@@ -142,7 +142,8 @@ def _dictionary(name: str, value: Any) -> dict[str, Any]:
 def _list(name: str, value: Any) -> list[Any]:
     elements = VARIABLES[name].elements
     if name == _FROM_SURVEY and isinstance(value, str) and not value.lstrip().startswith("["):
-        value = ",".join(line for line in value.splitlines() if line.strip()) or []
+        lines = [line.strip().removesuffix(",") for line in value.splitlines() if line.strip()]
+        value = ",".join(lines) if lines else []
     try:
         items = check_type_list(given_arguments({name: {"type": "list"}}, {name: value})[name])
     except TypeError:
