@@ -64,10 +64,11 @@ checks_flushed:
 # With node-3, whose firewalls have their default settings.
 checks_default_services:
   - {name: node port, from: client, source: 192.0.2.100,
-     to: tcp 172.18.0.13 30080, times: 5, client_addresses: [172.18.0.13]}
+     to: tcp 172.18.0.13 30080, times: 40, replies_from: "{{ web }}", client_addresses: [172.18.0.13]}
   - {name: node port (IPv6), from: client, source: "2001:db8::100",
-     to: "tcp fd00:172:18::13 30080", times: 5, client_addresses: ["fd00:172:18::13"]}
-  - {name: cluster IP, from: node-3/api-3, to: tcp 10.96.0.80 80, times: 5, client_addresses: [10.244.3.13]}
+     to: "tcp fd00:172:18::13 30080", times: 40, replies_from: "{{ web }}", client_addresses: ["fd00:172:18::13"]}
+  - {name: cluster IP, from: node-3/api-3, to: tcp 10.96.0.80 80,
+     times: 40, replies_from: "{{ web }}", client_addresses: [10.244.3.13]}
 
 checks_default_blocked:
   - {name: destination outside of the cluster, from: node-3/api-3, to: tcp 192.0.2.100 8080, rejected: true}
@@ -77,4 +78,4 @@ checks_default_pods:
      to: tcp 192.0.2.100 8080, times: 5, replies_from: [client], client_addresses: [172.18.0.13]}
   - {name: destination outside of the cluster (IPv6), from: node-3/api-3,
      to: "tcp 2001:db8::100 8080", times: 5, replies_from: [client], client_addresses: ["fd00:172:18::13"]}
-  - {name: pod of another node, from: node-2/api-2, to: tcp 10.244.3.11 8080, times: 5, replies_from: [web-3-1]}
+  - {name: pod of another node, from: node-2/web-2-1, to: tcp 10.244.3.13 8080, times: 5, replies_from: [api-3]}
