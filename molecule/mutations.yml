@@ -240,7 +240,7 @@
 - what: All nodes are in one batch
   scenario: fleet
   file: playbooks/apply.yml
-  old: "query('nodenet_variable', 'nodenet_serial')[0]"
+  old: "query('nodenet_variable', 'fleet_batch_sizes')[0]"
   new: "'100%'"
 - what: Nodes with the same changes do not share a line
   scenario: fleet
