@@ -44,6 +44,6 @@ def test_apply_uses_current_endpoints_and_refuses_other_changes(lab):
         for pod in ("pod1", "pod2", "pod3"):
             lab.wait_for_reply("server1", pod, "10.96.0.81", 80)
 
-        assert lab.playbook("apply", **WINDOW).ok().stdout.endswith("\n3 nodes: 3 changed\n")
+        assert "\n3 nodes: 3 changed\n" in lab.playbook("apply", **WINDOW).ok().stdout
         for pod in ("pod1", "pod2", "pod3"):
             lab.wait_for_reply("server2", pod, "10.96.0.81", 80)

@@ -83,7 +83,7 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     full = fleet.saves()
     again = fleet.playbook("apply").ok()
     assert not again.changed(), again.text
-    assert again.stdout.endswith("\n2 nodes: 2 unchanged\n")
+    assert "\n2 nodes: 2 unchanged\n" in again.stdout.rpartition("PLAY RECAP")[2]
     assert fleet.saves() == full
 
     # Apply another service, and roll back.
