@@ -21,11 +21,9 @@ from ..model.ranges import Ranges, intersect, subtract, union
 from ..model.rules import ACCEPT, DNAT
 from .affected import Destination
 from .difference import TrafficChange, compare_traffic
-from .other_programs import OtherPrograms
+from .other_programs import OtherPrograms, foreign_rules, is_own_chain
 
 _translates = re.compile(r"-j (?:DNAT|REDIRECT)|\b(?:dnat|redirect)\b").search
-_is_own_chain = re.compile("(?:nat-)?cali-|KUBE-").match
-_OWN_TABLE = "kube-proxy"
 
 
 class TakenPort(NamedTuple):
@@ -45,8 +43,7 @@ class ForeignPorts:
 
     @cached_property
     def _has_foreign_rules(self) -> bool:
-        return any(_translates(rule) for name, model in self._others.rules.before.models.items() if name != _OWN_TABLE
-                   for chain, texts in model.chains.items() if not _is_own_chain(chain) for rule in texts)
+        return any(map(_translates, foreign_rules(self._others.rules.before)))
 
     def taken_by(self, change: TrafficChange, local: Ranges) -> Iterator[TakenPort]:
         """Yield what a change takes over. A port that moves to a Service of the same pod stays with that pod."""
@@ -79,5 +76,4 @@ def _translated(ends: Iterable[End], by_own_rules: bool) -> list[Branch]:
     """Return the packets that arrive, and whose destination a rule of the modules, or else another one, has changed."""
     steps = [(branch, step) for verdict, branch in ends if verdict == ACCEPT
              for step in branch.all_steps() if step.effect == DNAT]
-    return [branch for branch, step in steps
-            if bool(_is_own_chain(step.chain) or step.table.endswith(_OWN_TABLE)) == by_own_rules]
+    return [branch for branch, step in steps if is_own_chain(step.table, step.chain) == by_own_rules]

@@ -16,6 +16,7 @@ from functools import cached_property
 
 from ...netfilter.errors import NetfilterError
 from ..evaluate.path import trace
+from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.limits import MOST_STEPS, Budget
 from ..model.packets import DESTINATION, Packets
@@ -26,9 +27,20 @@ from .effects import STOPS, Effect, effects
 from .traffic import RulesChange
 
 _translates_source = re.compile(r"-j (?:MASQUERADE|SNAT)|\b(?:masquerade|snat)\b").search
-_is_own_chain = re.compile("KUBE-|cali-").search
+_has_own_name = re.compile("(?:[a-z]+-)?cali-|KUBE-").match
 #: Work in proportion to the number of changed endpoints is expected.
 _STEPS_PER_OUTCOME = 10_000
+
+
+def is_own_chain(table: str, chain: str) -> bool:
+    """Return whether a chain is one of kube-proxy or Felix."""
+    return table.endswith("kube-proxy") or bool(_has_own_name(chain))
+
+
+def foreign_rules(rules: RuleSet) -> Iterator[str]:
+    """Yield the text of each rule in the chains of other programs."""
+    return (rule for table, model in rules.models.items() for chain, texts in model.chains.items()
+            if not is_own_chain(table, chain) for rule in texts)
 
 
 class OtherPrograms:
@@ -84,8 +96,7 @@ class OtherPrograms:
     @cached_property
     def _exits(self) -> list[Ranges]:
         """Each interface to other hosts, if another program translates sources."""
-        if not any(_translates_source(rule) for name, model in self.rules.after.models.items() if name != "kube-proxy"
-                   for chain, texts in model.chains.items() if not _is_own_chain(chain) for rule in texts):
+        if not any(map(_translates_source, foreign_rules(self.rules.after))):
             return []
         around = self.compared.surroundings
         links = {interface_names(name) for route in around.all_routes for name in route.interfaces}
