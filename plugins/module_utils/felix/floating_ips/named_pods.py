@@ -143,8 +143,11 @@ def _last_names(earlier: EarlierRuns) -> dict[str, str]:
 def _leaving(options: FloatingIPOptions, objects: Sequence[Any],
              context: RunContext) -> list[tuple[LocatedMapping, str]]:
     """Return the mappings whose rule changes, each with the address that it leads to now; empty if it has no rule."""
+    named = locate(options, objects, [])
+    if not named:
+        return []
     current = mappings_in(rules_in(options, context, Sign(FIP_DNAT)))
-    pairs = [(located, current.get(located.mapping.external.text, "")) for located in locate(options, objects, [])]
+    pairs = [(located, current.get(located.mapping.external.text, "")) for located in named]
     return [(located, old) for located, old in pairs if old != (located.internal if located.is_here else "")]
 
 
