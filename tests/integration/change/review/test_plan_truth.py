@@ -153,7 +153,8 @@ def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path
         "- Strict: yes. Apply demands a plan and a probe. It refuses hosts that are not Nodes, and losses that this "
         "plan does not show",
         "- Batches: 2, then 50%",
-        "- Guard:", "  - on node[2-3]: a node rolls back unless it is confirmed within 120 seconds",
+        "- Guard:", "  - on node[2-3]: a node rolls back unless it is confirmed within 120 seconds, or a multiple if "
+        "its batch has more nodes than forks",
         "  - on node1: none. A node keeps its new rules even if a probe fails",
         "- Probes:", "  - on node[1-2]: shop: HTTPS to the node port 8443, from the controller",
         "  - on node[1-2]: login: the command curl, from the node",
