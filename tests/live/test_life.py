@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 from itertools import chain
 
 import pytest
@@ -33,6 +34,9 @@ def test_a_short_life(tmp_path):
     life = Life(tmp_path)
     try:
         life.run(chain(parse(STEPS), life.random_steps(seed=1, count=1)))
+    except AssertionError:
+        print(*(path.read_text()[-3000:] for path in sorted(tmp_path.glob("run-*.log"), key=os.path.getmtime)[-1:]))
+        raise
     finally:
         print(log := (tmp_path / "steps").read_text())
     assert all(life.counts[f"write was {outcome}"] for outcome in ("failed", "written", "refused"))
