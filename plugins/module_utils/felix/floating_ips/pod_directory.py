@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from ...cluster.fields import KubernetesObject, ObjectError
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
-from ...cluster.kinds import ALL_PODS, FROM_EMPTY_LIST
+from ...cluster.kinds import FROM_EMPTY_LIST, kinds_read
 from ...cluster.lenient import list_or_empty, mapping_in, mappings_among, namespace_of, namespaced_name, value_at
 from ...netfilter.model import IPV4, IPV6
 from ...netfilter.rules.addresses import parse_address
@@ -67,6 +67,8 @@ class PodDirectory(NamedTuple):
     other_pods: Mapping[str, Sequence[str]] = {}
     #: The kind of the workload of each Pod whose successor will have another name.
     owners: Mapping[str, str] = {}
+    #: The other namespaces in which endpoints or reduced Pods show that pods run. None if no Pods were read.
+    left_out: Sequence[str] | None = None
 
     @classmethod
     def of(cls, items: Iterable[Any], has_all: bool = False) -> PodDirectory:
@@ -83,18 +85,29 @@ class PodDirectory(NamedTuple):
                         {name: addresses for name, pod in by_name.items()
                          if not pods[name].addresses and (addresses := sorted(_running_addresses(pod)))},
                         {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))})
-        return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
+        return directory if has_all else directory._with_endpoints(kinds)
 
     def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:
         """Return the directory of objects that may lack some Pods."""
         namespaces = {namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
         of_endpoints = _endpoint_pods(kinds["EndpointSlice"], {*self.node_names, *self.names_by_address()}, namespaces)
+        left_out = {*map(namespace_of, kinds["Pod"]), *_namespaces_with_endpoints(kinds)} - namespaces
+        is_read = kinds["Pod"] or "Pod" in kinds_read(kinds[MARKER_KIND])
         return self._replace(pods={**of_endpoints, **self.pods}, namespaces=sorted(namespaces),
-                             has_all=_has_all(kinds, namespaces, of_endpoints))
+                             has_all=_has_all(kinds, namespaces, of_endpoints),
+                             left_out=sorted(left_out) if is_read else None)
 
     def has_all_in(self, namespace: str) -> bool:
         """Return whether the objects seem to have the Pods of a namespace, even if there are none."""
         return self.has_all or namespace in self.namespaces
+
+    def misses_none_in(self, namespace: str) -> bool:
+        """Return whether Pods were read, and nothing shows that those of a namespace are left out.
+
+        That is enough to preview a new application, because no Service there has an endpoint to lose. It is too little
+        to call a pod gone.
+        """
+        return self.has_all_in(namespace) or (self.left_out is not None and namespace not in self.left_out)
 
     def find(self, name: str) -> PodLocation:
         """Return the pod with this NAMESPACE/NAME."""
@@ -163,15 +176,18 @@ def location_of(pod: Mapping[str, Any]) -> PodLocation:
 
 def _has_all(kinds: Mapping[str, Sequence[Any]], namespaces: set[str], of_endpoints: Iterable[str]) -> bool:
     """Return whether the Pods of all namespaces were exported, and not those of one."""
-    needed = {name.partition("/")[0] for name in of_endpoints}
-    needed.update(namespace_of(item) for item in kinds["EndpointSlice"]
-                  if item.get("endpoints") and value_at(item, "metadata", "labels", _MANAGED_BY) == _SLICE_CONTROLLER)
+    needed = {name.partition("/")[0] for name in of_endpoints} | _namespaces_with_endpoints(kinds)
     if len(namespaces) == 1:
         # The Service of the API server needs no Pod.
         needed.update(namespace_of(item) for item in kinds["Service"]
                       if namespaced_name(item) != "default/kubernetes")
     has_empty_list = any(marker.get(FROM_EMPTY_LIST) for marker in kinds[MARKER_KIND])
     return bool(namespaces or has_empty_list) and needed <= namespaces
+
+
+def _namespaces_with_endpoints(kinds: Mapping[str, Sequence[Any]]) -> set[str]:
+    return {namespace_of(item) for item in kinds["EndpointSlice"]
+            if item.get("endpoints") and value_at(item, "metadata", "labels", _MANAGED_BY) == _SLICE_CONTROLLER}
 
 
 def _may_be_reduced(pod: Mapping[str, Any]) -> bool:

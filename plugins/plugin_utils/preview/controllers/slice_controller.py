@@ -54,7 +54,7 @@ class SliceController:
 
     def has_pods(self, namespace: str) -> bool:
         """Return whether the input has the Pods of a namespace."""
-        return self._known_pods.has_all_in(namespace)
+        return self._known_pods.misses_none_in(namespace)
 
     def selected_pods(self, key: ObjectKey, source: EndpointSource) -> list[ApiObject]:
         """Return the final Pods of a Service. Those of a Job cannot replace the others, because they end."""

@@ -112,7 +112,7 @@ class _Update:
         if live and not _differs(live, stored):
             return True
         needs_pods = key.kind == "Service" and EndpointSource.of(stored) not in (None, EndpointSource.of(live))
-        if needs_pods and not self._known_pods.has_all_in(key.namespace):
+        if needs_pods and not self._known_pods.misses_none_in(key.namespace):
             self._missing.update(() if live else [key])
             return True
         if live is None and key.kind == "Pod":
@@ -125,7 +125,7 @@ class _Update:
         """Return whether the objects would include this one if it existed."""
         key = manifest.key
         if key.kind == "Pod":
-            return self._known_pods.has_all_in(key.namespace) and EarlierPods.keeps_running(manifest.written)
+            return self._known_pods.misses_none_in(key.namespace) and EarlierPods.keeps_running(manifest.written)
         return key.kind in ("Service", "EndpointSlice") or (key.kind in self._kinds_read and key.kind != "Node")
 
     def _stored(self, manifest: Manifest, live: ApiObject | None) -> ApiObject:

@@ -46,7 +46,7 @@ class EarlierPods:
             workload = None if manifest.key.kind == "Pod" else Workload.of(manifest.body)
             keys = ownership.pods_of(manifest.key, workload, True)
             self._owned.update(keys)
-            if workload and self.keeps_running(manifest.body) and known_pods.has_all_in(manifest.key.namespace):
+            if workload and self.keeps_running(manifest.body) and known_pods.misses_none_in(manifest.key.namespace):
                 pods = active_pods({key: store.original("Pod")[key] for key in keys})
                 self._running[manifest.key.namespace].append(_Running(manifest, workload, pods))
 

@@ -226,6 +226,14 @@ def test_pods_on_the_network_of_the_host_have_its_addresses(change):
     assert remarks(proposal)[0].startswith("unknown: hostNetwork changes")
 
 
+def test_a_snapshot_is_enough_only_for_a_namespace_without_endpoints(change):
+    def snapshot(items):
+        return [item for item in items if item["kind"] != "Pod"]
+
+    assert ports(change([], [SERVICE, PODS], adapt=snapshot)) == [8080] * 2
+    assert "unknown: the cluster's objects lack the Pods" in remarks(change([PODS], [], [SERVICE], snapshot))[0]
+
+
 def test_without_pods_or_owners_the_result_is_unknown(change):
     def without_pods(items):
         return [item for item in items if "Pod" not in (item["kind"], item["metadata"]["name"])]
