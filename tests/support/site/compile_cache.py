@@ -29,12 +29,13 @@ def _compile_cached(path: str, source: bytes) -> CodeType:
         code: CodeType = marshal.loads(cached.read())
         return code
     code = _compile(path, source)
-    # The folder may be read-only, and another process may write the same file.
+    # The folder may be read-only, and another process may write the same file. In a container, it can have this pid.
+    unfinished = f"{file}.{os.urandom(8).hex()}"
     with contextlib.suppress(OSError):
         os.makedirs(folder, exist_ok=True)
-        with open(f"{file}.{os.getpid()}", "wb") as cached:
+        with open(unfinished, "wb") as cached:
             marshal.dump(code, cached)
-        os.replace(f"{file}.{os.getpid()}", file)
+        os.replace(unfinished, file)
     return code
 
 
