@@ -27,6 +27,8 @@ WORKLOAD_KINDS = ("Pod", "WorkloadEndpoint")
 LOCAL_POD = "LocalPod"
 #: The key of a marker that stands for an empty list of Pods in an export. A snapshot does not keep it.
 FROM_EMPTY_LIST = "fromEmptyList"
+#: The marker for objects whose Pods the API has listed just now.
+ALL_PODS = {"kind": MARKER_KIND, "metadata": {"name": "Pod"}, "hasAll": True}
 _MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer", LOCAL_POD)
 ALLOW_EMPTY = "Set allow_empty: true if you want that"
 

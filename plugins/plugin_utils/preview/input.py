@@ -13,7 +13,7 @@ from typing import Any
 
 import ansible.constants as C
 
-from ...module_utils.cluster.kinds import kinds_read, markers, with_markers, without_markers
+from ...module_utils.cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read, markers, with_markers, without_markers
 from ...module_utils.cluster.reduce import has_calico
 from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ..common.cluster.api import ListExtras
@@ -93,7 +93,10 @@ class PreviewInput:
     def store(self, items: list[Any], read: Collection[str], options: Mapping[str, Any],
               pods: PodDirectory | None = None) -> dict[str, str]:
         """Write the input of the nodes and of the report. ``read``: the kinds that were read, also the empty ones."""
-        proposal = propose(with_markers(items, read), self._manifests, is_current=self._is_current)
+        # The API has listed all Pods that the manifests concern.
+        listed = [ALL_PODS] if self._is_current and "Pod" in read else []
+        listed += (item for item in items if item.get(FROM_EMPTY_LIST))
+        proposal = propose([*with_markers(items, read), *listed], self._manifests, is_current=self._is_current)
         before, after = (select(without_markers(side), options["select"]) for side in (proposal.before, proposal.after))
         objects = narrowed(_reduced_difference(before, after))
         notes = [*proposal.notes, *([_RESTART] if "ConfigMap" in objects.changed_kinds else ()),

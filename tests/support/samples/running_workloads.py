@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 from itertools import count
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import ALL_PODS
+
 from support.drivers.proposals import manifest
 
 NODES = ("node1", "node2", "node3")
@@ -48,7 +50,7 @@ def export(*manifests):
         {"type": "InternalIP", "address": address} for address in (f"192.0.2.{index}", f"2001:db8::{index}")]})
         for index, name in enumerate(NODES, 1)]
     items += [manifest("ServiceCIDR", "kubernetes", "networking.k8s.io/v1",
-                       spec={"cidrs": ["10.96.0.0/16", "fd00:96::/112"]}), manifest("EmptyKind", "Pod")]
+                       spec={"cidrs": ["10.96.0.0/16", "fd00:96::/112"]}), ALL_PODS]
     for item in manifests:
         if item["kind"] == "Service":
             items += [_stored(item, next(numbers)), *(_slice(item, family, pods) for family in FAMILIES)]

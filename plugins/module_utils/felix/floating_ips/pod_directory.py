@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from ...cluster.fields import KubernetesObject, ObjectError
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
-from ...cluster.kinds import FROM_EMPTY_LIST, kinds_read
+from ...cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read
 from ...cluster.lenient import list_or_empty, mapping_in, mappings_among, namespace_of, namespaced_name, value_at
 from ...netfilter.model import IPV4, IPV6
 from ...netfilter.rules.addresses import parse_address
@@ -67,7 +67,7 @@ class PodDirectory(NamedTuple):
     other_pods: Mapping[str, Sequence[str]] = {}
     #: The kind of the workload of each Pod whose successor will have another name.
     owners: Mapping[str, str] = {}
-    #: The other namespaces in which endpoints or reduced Pods show that pods run. None if no Pods were read.
+    #: For a snapshot, which has read the Pods and kept few: the namespaces with endpoints or floating IPs. Else None.
     left_out: Sequence[str] | None = None
 
     @classmethod
@@ -85,27 +85,27 @@ class PodDirectory(NamedTuple):
                         {name: addresses for name, pod in by_name.items()
                          if not pods[name].addresses and (addresses := sorted(_running_addresses(pod)))},
                         {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))})
-        return directory if has_all else directory._with_endpoints(kinds)
+        return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
 
     def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:
         """Return the directory of objects that may lack some Pods."""
         namespaces = {namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
         of_endpoints = _endpoint_pods(kinds["EndpointSlice"], {*self.node_names, *self.names_by_address()}, namespaces)
-        left_out = {*map(namespace_of, kinds["Pod"]), *_namespaces_with_endpoints(kinds)} - namespaces
-        is_read = kinds["Pod"] or "Pod" in kinds_read(kinds[MARKER_KIND])
+        left_out = {*map(namespace_of, kinds["Pod"]), *_namespaces_with_endpoints(kinds)}
+        is_snapshot = not namespaces and "Pod" in kinds_read([*kinds["Pod"], *kinds[MARKER_KIND]])
         return self._replace(pods={**of_endpoints, **self.pods}, namespaces=sorted(namespaces),
                              has_all=_has_all(kinds, namespaces, of_endpoints),
-                             left_out=sorted(left_out) if is_read else None)
+                             left_out=sorted(left_out) if is_snapshot else None)
 
     def has_all_in(self, namespace: str) -> bool:
         """Return whether the objects seem to have the Pods of a namespace, even if there are none."""
         return self.has_all or namespace in self.namespaces
 
     def misses_none_in(self, namespace: str) -> bool:
-        """Return whether Pods were read, and nothing shows that those of a namespace are left out.
+        """Return whether the objects have each Pod of a namespace that a rule leads to.
 
-        That is enough to preview a new application, because no Service there has an endpoint to lose. It is too little
-        to call a pod gone.
+        So a snapshot is enough to preview a new application, which has no endpoint and no floating IP to lose. It is
+        too little to call a pod gone.
         """
         return self.has_all_in(namespace) or (self.left_out is not None and namespace not in self.left_out)
 

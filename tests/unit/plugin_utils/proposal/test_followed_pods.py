@@ -9,6 +9,7 @@ import copy
 import random
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import reduce_workload
 from support.drivers.proposals import compared, manifest, named, proposed, targets
@@ -228,10 +229,18 @@ def test_pods_on_the_network_of_the_host_have_its_addresses(change):
 
 def test_a_snapshot_is_enough_only_for_a_namespace_without_endpoints(change):
     def snapshot(items):
-        return [item for item in items if item["kind"] != "Pod"]
+        return with_markers([item for item in items if item["kind"] != "Pod"], ["Pod"])
 
     assert ports(change([], [SERVICE, PODS], adapt=snapshot)) == [8080] * 2
     assert "unknown: the cluster's objects lack the Pods" in remarks(change([PODS], [], [SERVICE], snapshot))[0]
+
+
+def test_the_pods_of_another_namespace_say_nothing_about_a_workload(change):
+    def of_mail(items):
+        return [{**item, "metadata": {**item["metadata"], "namespace": "mail"}} if item["kind"] == "Pod" else item
+                for item in with_markers(items, []) if item["kind"] != "EndpointSlice"]
+
+    assert "unknown: the cluster's objects lack the Pods" in remarks(change([PODS], [], [SERVICE], of_mail))[0]
 
 
 def test_without_pods_or_owners_the_result_is_unknown(change):
