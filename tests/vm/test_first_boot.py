@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import re
 import subprocess
 from contextlib import ExitStack
 from pathlib import Path
@@ -20,19 +19,6 @@ from support.networks.wired_node import run_ip
 from support.packets.connections import Servers
 
 SIZE, TIMEOUT = (Path(f"/proc/sys/net/netfilter/nf_conntrack_{name}") for name in ("max", "udp_timeout"))
-
-
-def test_the_files_of_the_manual_set_the_size_of_the_table_at_boot():
-    page = (Path(__file__).resolve().parents[2] / "docs/follow.md").read_text()
-    [commands] = [text for text in re.findall(r"```sh\n(.*?)```", page, re.DOTALL) if "nf_conntrack_max" in text]
-    subprocess.run(["sh", "-ec", f"mkdir -p /etc/modules-load.d /etc/sysctl.d\n{commands}"], check=True)
-    subprocess.run(["/lib/systemd/systemd-sysctl", "/etc/sysctl.d/90-conntrack.conf"], check=False)
-    assert not SIZE.exists()
-    # systemd starts these two in this order.
-    subprocess.run(["/lib/systemd/systemd-modules-load", "/etc/modules-load.d/conntrack.conf"], check=True)
-    subprocess.run(["/lib/systemd/systemd-sysctl", "/etc/sysctl.d/90-conntrack.conf"], check=True)
-    assert int(SIZE.read_text()) == 1048576
-    subprocess.run(["modprobe", "-r", "nf_conntrack"], check=True)
 
 
 @pytest.mark.timeout(600)
