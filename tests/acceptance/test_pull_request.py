@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
@@ -12,6 +13,7 @@ from xml.etree import ElementTree
 
 import pytest
 from support.harness.ci_jobs import Job, commit, git
+from support.harness.commits import PREVIOUS_RELEASE, cached_collections
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.samples.user_repository import TOP, write_files
 
@@ -63,17 +65,19 @@ def archives(tmp_path_factory):
 
 
 class PullRequest:
-    """A repository whose branch main has the base."""
+    """A repository whose branch main has the base. ``release`` writes its scenario and its CI file."""
 
-    def __init__(self, folder, archives, ci, base):
+    def __init__(self, folder, archives, ci, base, release=""):
         self.origin, self.clone, self._ci = folder / "origin", folder / "clone", ci
         write_files(self.origin, {
             **cluster(), **floating_ip_on(1), "group_vars/all.yml": VARIABLES, "site.yml": SITE,
             "molecule/nodenet/settings.yml": SETTINGS, **base,
             "requirements.yml": {"roles": [{"name": "example.wall", "src": str(archives / "wall.tar.gz")}],
                                  "collections": [{"name": str(next(archives.glob("metal-*"))), "type": "file"}]}})
+        of_release = {"ANSIBLE_COLLECTIONS_PATH": str(cached_collections(release))} if release else {}
         subprocess.run(["ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init", f"-enodenet_ci={ci}"],
-                       cwd=self.origin, check=True, stdin=subprocess.DEVNULL, capture_output=True)
+                       cwd=self.origin, check=True, stdin=subprocess.DEVNULL, capture_output=True,
+                       env={**os.environ, **of_release})
         git(self.origin, "init", "--quiet", "--initial-branch=main")
         commit(self.origin)
         git(self.origin, "checkout", "--quiet", "-b", "change")
@@ -100,7 +104,9 @@ class PullRequest:
         return review.read_text()
 
     def _files(self):
-        return {(path, path.read_bytes()) for path in self.clone.rglob("*") if path.is_file()}
+        """Return all files, except the one that git writes when the job fetches the target of a merge request."""
+        return {(path, path.read_bytes()) for path in self.clone.rglob("*")
+                if path.is_file() and path != self.clone / ".git/FETCH_HEAD"}
 
 
 @pytest.mark.parametrize(("ci", "playbook"), [("github", "site.yml"), ("gitlab", None)])
@@ -120,6 +126,13 @@ def test_losses_fail_until_a_commit_accepts_them(tmp_path, archives, ci, playboo
     assert "losses, which are all accepted" in request.output.rpartition("Tested on")[2]
     assert "nodenet_plan=" not in request.output
     assert request.case.find("failure") is None
+
+
+def test_the_scenario_and_the_job_of_the_previous_release_still_work(tmp_path, archives):
+    request = PullRequest(tmp_path, archives, "github", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}},
+                          PREVIOUS_RELEASE)
+    review = request.push(cluster(services=["web"]), "Remove cart\n\nAccept-Loss: default/cart")
+    assert "losses, which are all accepted" in review and "Verify has passed" in review
 
 
 def test_a_new_node_a_new_service_and_a_moved_floating_ip_pass(tmp_path, archives):
