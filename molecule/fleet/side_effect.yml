@@ -60,12 +60,12 @@
         playbook: apply
         playbook_vars: vars/changed.yml
 
-    - name: Check that the canary was applied first and the others in one batch
+    - name: Check that a node with changes was the canary, and that the others followed in one batch
       ansible.builtin.assert:
         that: playbook_run.stdout is search(batches)
         fail_msg: "{{ playbook_run.stdout }}"
       vars:
-        batches: '(?s)node-1: 1 of 4 nodes((?!node-[234]).)*PLAY \[Apply\] .*node-\[2-4\]: 3 of 4 nodes'
+        batches: '(?s)node-3: 1 of 4 nodes((?!node-[124]).)*PLAY \[Apply\] .*node-\[1-2,4\]: 3 of 4 nodes'
 
 - name: Test the new state of all nodes
   ansible.builtin.import_playbook: ../shared/test_traffic.yml
