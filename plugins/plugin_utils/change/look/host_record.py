@@ -66,7 +66,7 @@ class HostWrite:
     #: What identifies its change in a later run, see ``marks_of``.
     marks: list[str] = field(default_factory=list)
     stage: str = GuardStage.NONE
-    #: The name, the action and the result of the task that has failed, and the result of the rollback after it.
+    #: The result of ``describe_failure`` for the task that has failed, and that of the rollback after it.
     failure: dict[str, Any] = field(default_factory=dict)
     rollback: dict[str, Any] = field(default_factory=dict)
     #: The ``Outcome`` after a failure.
