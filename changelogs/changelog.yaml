@@ -1288,6 +1288,8 @@ releases:
           or from a host port without a loss.
         - Roles (review) - A pod of the node counted as reached although a routing
           rule sent its packets into a VPN.
+        - Roles (review) - An expectation that a sysctl of the run would break was
+          ``UNMET``, which stopped no write. It is now a ``BREAK``.
         - Roles (review) - ``bridge-nf-call-iptables`` could cut off the node's virtual
           machines without a loss in the review.
         - Roles - A run after a cancelled job succeeded without changes, and the guard

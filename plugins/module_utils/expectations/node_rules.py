@@ -32,18 +32,24 @@ class FamilyRules:
 
     def __init__(self, node: NodeState, sides: Sequence[RuleSet], sysctls: Sequence[str], pods: Sequence[str],
                  node_addresses: Sequence[str]) -> None:
-        """``sides``: the tables that modules write, before and after the run. ``pods``: those that must have a link."""
+        """``sides``: the tables that modules write, before and after the run. ``pods``: those that must have a link.
+
+        ``sysctls``: those that the run switches on. ``before`` has their present values.
+        """
         family, network = sides[0].family, node.read(NETWORK)
         rules, self.gaps = read_all_rules(node, family)
         if not rules.routing:
             raise NetfilterError(self.gaps[-1] if self.gaps else "the routes are unknown")
         self.family, self.surroundings = family, Surroundings.of(network, family)
         assumed = [pod for pod in pods if not _is_on_link(rules.routing.route_to(network_ranges(pod)))]
-        self.routing = rules.routing = Routing(_after_preparation(network, family, sysctls, assumed), family)
+        self.routing = rules.routing = Routing(_after_preparation(network, family, (), assumed), family)
         planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}
         foreign = {name: table for name, table in rules.tables.items() if name not in planned}
         self.before = self.after = rules.with_tables({**foreign, **sides[0].tables}, sides[0].find_set)
-        if sides[1] is not sides[0]:
+        sets_sysctls = any(network.sysctls.get(name) != "1" for name in sysctls)
+        if sets_sysctls:
+            self.routing = rules.routing = Routing(_after_preparation(network, family, sysctls, assumed), family)
+        if sets_sysctls or sides[1] is not sides[0]:
             self.after = rules.with_tables({**foreign, **sides[1].tables}, sides[1].find_set)
         #: The addresses that other hosts can have.
         self.others = subtract(network_ranges("0.0.0.0/0" if family == IPV4 else "::/0"),

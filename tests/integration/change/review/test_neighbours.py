@@ -86,6 +86,21 @@ def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(h
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "1\n"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_an_expectation_that_a_sysctl_of_the_run_stops_is_a_break(host, tmp_path, way):
+    fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
+                  node_expect=[{"from": "10.244.1.5", "to": "10.244.1.6:8080"}], prerequisites_install=False,
+                  prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
+    fleet.write("cluster.json", {"kind": "List", "items": [
+        {**kubernetes_node("node1"), "spec": {"podCIDRs": ["10.244.1.0/24"]}}, service(), endpoint_slice()]})
+    host.iptables("-A", "FORWARD", "-p", "tcp", "--dport", "8080", "-j", "DROP")
+    fleet.role("node", node_prerequisites=False).ok()
+    write = fleet.role("node") if way == "role" else fleet.run("metal.nodenet.apply")
+    write.failed("BREAK ! expectation 10.244.1.5 to 10.244.1.6:8080", "1 broken by this run")
+    assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "0\n"
+
+
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("port", "target", "is_loss"), [
     (443, "172.17.0.2:8080", True), (443, "10.244.1.6:8080", True), (443, "10.244.1.5:8443", False),

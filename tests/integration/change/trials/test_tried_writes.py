@@ -193,10 +193,10 @@ def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, w
         site, file = TriedSite(stack, tmp_path, "bridge"), tmp_path / "sysctl.conf"
         own, name = site.hosts["node1"], "/proc/sys/net/bridge/bridge-nf-call-iptables"
         own.exec("sh", "-c", f"echo 0 >{name}")
-        # No review sees a rule of the family bridge.
-        own.exec("nft", "table bridge guard { chain in { type filter hook input priority 100; meta mark 7 drop; }; }")
-        own.iptables("-t", "mangle", "-A", "PREROUTING", "-m", "physdev", "--physdev-is-in", "-j", "MARK",
-                     "--set-mark", "7")
+        # Only with the sysctl does the node label the packets of pods. No review sees that the router drops these.
+        own.iptables("-t", "mangle", "-A", "PREROUTING", "-m", "physdev", "--physdev-is-in", "-j", "DSCP",
+                     "--set-dscp", "8")
+        site.hosts["router"].iptables("-A", "INPUT", "-m", "dscp", "--dscp", "8", "-j", "DROP")
         file.write_text("# of the operator\n")
         site.set([{"from": "pods", "to": target(FAR[4], 5432)}], node_prerequisites=True, prerequisites_install=False,
                  prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(file))
