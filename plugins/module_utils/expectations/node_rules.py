@@ -46,7 +46,7 @@ class FamilyRules:
         planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}
         foreign = {name: table for name, table in rules.tables.items() if name not in planned}
         self.before = self.after = rules.with_tables({**foreign, **sides[0].tables}, sides[0].find_set)
-        sets_sysctls = any(network.sysctls.get(name) != "1" for name in sysctls)
+        sets_sysctls = _is_any_off(network, sysctls)
         if sets_sysctls:
             self.routing = rules.routing = Routing(_after_preparation(network, family, sysctls, assumed), family)
         if sets_sysctls or sides[1] is not sides[0]:
@@ -104,6 +104,10 @@ def _leads_out(name: str, link: Link, surroundings: Surroundings, node_addresses
 
 def _is_on_link(route: Route) -> bool:
     return route.type == UNICAST and not route.gateway and not route.network.endswith("/0")
+
+
+def _is_any_off(network: Network, sysctls: Sequence[str]) -> bool:
+    return any(network.sysctls.get(name) != "1" for name in sysctls)
 
 
 def _after_preparation(network: Network, family: str, sysctls: Sequence[str], pods: Sequence[str]) -> Network:
