@@ -260,6 +260,9 @@ def test_a_pod_that_the_follower_loses_and_regains_is_no_drift(nft_node, tmp_pat
             program.wait_for_log(f"{EXTERNAL} has regained its pod mail/smtp-0 at {NEW}")
             reviews.append(fleet.role("node", "--check").ok().flat)
             assert "missing" not in program.log
+            # Only a follower that is not killed is certain to save its objects.
+            program.process.terminate()
+            program.process.wait(60)
         fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), MOVED]})
         reviews.append(fleet.role("node", "--check").ok().flat)
     for review in reviews:
