@@ -6,7 +6,7 @@
   hosts: gateway
   vars_files: [vars/cluster.yml]
   vars:
-    program_directory: "{{ scenario_directory }}/../../tests/support"
+    program_directory: "{{ scenario_directory }}/../../tests/support/fakes"
   tasks:
     - name: Create certificates and a kubeconfig
       ansible.builtin.command:
