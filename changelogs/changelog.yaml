@@ -1354,3 +1354,9 @@ releases:
       - pods.yml
       - rollout.yml
     release_date: '2027-01-03'
+  0.12.0:
+    changes:
+      release_summary: A rollback undoes only what its run wrote.
+    fragments:
+      - 0.12.0.yml
+    release_date: '2027-01-04'
