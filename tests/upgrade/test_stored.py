@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import subprocess
 import sys
 import time
 import zipfile
@@ -20,6 +21,8 @@ from ansible_collections.metal.nodenet.plugins.modules import calico_masq, float
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from support.harness.agent import Agent
+from support.harness.commits import cached_collections
+from support.harness.fleet import TOP
 from support.harness.node import node
 from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
@@ -33,6 +36,7 @@ class OldNode:
     """A node as a release has left it, with the guard of run-3 armed."""
 
     def __init__(self, release, folder, one):
+        self.release = release
         self.node, self.agent, self.fleet = one, Agent(one, folder), site(folder, one)
         unpack(RELEASES / release, folder)
         self.edit("state/guard/armed.json", deadline=time.time() + 3600)
@@ -47,6 +51,23 @@ class OldNode:
     def guard(self, *arguments):
         result = self.agent.guard(*arguments)
         assert not result.get("failed"), result["msg"]
+
+    def confirm_with_its_release(self):
+        """Confirm run-3 with the code of the release. No recording ends with a confirmed run."""
+        if subprocess.call(["git", "-C", TOP, "cat-file", "-e", self.release], stderr=subprocess.DEVNULL):
+            pytest.skip(f"this clone lacks the commit {self.release}")
+        task = {"metal.nodenet.commit_guard": {"state": "confirmed", "run_id": "run-3",
+                                               "state_dir": str(self.agent.folder)}}
+        play = self.fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": [task]}])
+        collections = cached_collections(self.release)
+        # run_ansible would keep one server for each release until the last test.
+        done = subprocess.run(
+            [sys.executable, "-m", "ansible", "playbook", "-vvvv", "-i", "inventory.yml", play], cwd=self.fleet.folder,
+            env={**os.environ, "ANSIBLE_COLLECTIONS_PATH": f"{collections}:{sys.prefix}/collections"},
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        assert done.returncode == 0, done.stdout
+        assert f"metal.nodenet from {collections}/" in done.stdout
+        assert not (self.agent.folder / "guard/armed.json").exists()
 
     def reboot(self):
         self.node.close()
@@ -86,6 +107,33 @@ def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     old.reboot()
     old.agent.ok("restore")
     old.check_has(1)
+
+
+@pytest.mark.slow
+def test_an_expired_guard_and_the_confirmed_run_are_rolled_back_by_their_names(old):
+    old.edit("state/guard/armed.json", deadline=time.time() - 1)
+    old.agent.ok("roll-back", "--run", "run-3", "--wait")
+    old.check_has(2)
+    assert old.agent.guard("rolled_back", "run-2", undo_confirmed=True)["changed"]
+    old.check_has(1)
+
+
+@pytest.mark.slow
+def test_the_playbook_rolls_back_the_armed_run(old):
+    old.fleet.playbook("rollback").ok()
+    old.check_has(2)
+
+
+@pytest.mark.slow
+@pytest.mark.new_processes
+def test_the_playbook_rolls_back_the_last_run_that_a_release_has_confirmed(old):
+    old.confirm_with_its_release()
+    old.check_has(3)
+    old.fleet.playbook("rollback").ok()
+    old.check_has(2)
+    old.reboot()
+    old.agent.ok("restore")
+    old.check_has(2)
 
 
 @pytest.mark.sampled(every=3)
