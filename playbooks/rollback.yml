@@ -4,7 +4,8 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback
 #
-# Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir of the nodes; and
+# Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir, node_takeover and
+# node_probe_expectations of the nodes; and
 #
 #   the table in docs/playbooks.md
 - name: Roll back
@@ -56,6 +57,7 @@
         state: rolled_back
         run_id: "{{ fleet_selection.choices[inventory_hostname].run_id or omit }}"
         undo_confirmed: true
+        takeover: "{{ node_takeover | default(false, true) }}"
         state_dir: "{{ fleet_state_dir }}"
       register: fleet_rollback
       when: fleet_selection.choices[inventory_hostname].undo
@@ -64,3 +66,15 @@
       nodenet_rolled_back:
         choice: "{{ fleet_selection.choices[inventory_hostname] }}"
         rollback: "{{ fleet_rollback }}"
+
+    - name: Look at what the rollback has done
+      when: fleet_selection.undoes | default(false) and not ansible_check_mode
+      block:
+        - name: Try the expected connections
+          nodenet_rolled_back:
+            tries: node
+
+        - name: Name those that fail
+          nodenet_rolled_back:
+            tries: controller
+          run_once: true

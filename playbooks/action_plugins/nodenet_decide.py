@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import ansible.constants as C
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
@@ -18,14 +19,22 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import demands_of_check
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewStore
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import check_and_approve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import (
     guard_problem,
     marks_of,
     rollback_warnings,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import begin_write, install_packages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import (
+    announce_run,
+    begin_write,
+    install_packages,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import RunningBatch
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import once_per_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.evaluated_once import forget_values
@@ -84,8 +93,16 @@ class ActionModule(Step):
         begun = begin_write(modules, window, found, arguments["run_id"], arguments["dir"])
         if begun.get("failed"):
             return begun
+        if begun["writes"] and window.has_guard and not self._task.check_mode:
+            run_id = arguments["run_id"]
+            once_per_run(C.DEFAULT_LOCAL_TMP, run_id, (), lambda _path: _announce(window, run_id))
         python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")
         return {**task_result(results, modules.facts), **begun, "python": python}
+
+
+def _announce(window: Window, run_id: str) -> None:
+    largest = RunningBatch(max(ReviewStore.read().batches, key=len), RunningBatch.read().forks)
+    announce_run(run_id, window.guard_seconds(largest.waves), [rollback_command(run_id)])
 
 
 def _warn_if_followed(modules: NodeModules) -> dict[str, Any] | None:

@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.failure import failed_outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import prefix_of
@@ -28,10 +29,9 @@ class ActionModule(Step):
         if changes is not None and write.failure:
             outcome, message = failed_outcome(self.host, write)
             return {"failed": True, "msg": message, "outcome": list(outcome)}
-        if changes is None:
-            changes = [name for name in MODULE_ORDER
-                       if (self.variables.get(f"{prefix_of(name)}_result") or {}).get("changed")]
-        completed = {"outcome": [outcomes.CHANGED if changes else outcomes.UNCHANGED, ", ".join(changes)]}
+        outcome = self._of_removal() if changes is None else Outcome(
+            outcomes.CHANGED if changes else outcomes.UNCHANGED, ", ".join(changes))
+        completed = {"outcome": list(outcome)}
         # Ansible removes a host from the run if a task cannot reach it. No rescue section handles that.
         lost = sorted(set(self.variables.get("ansible_play_hosts_all")) - set(self.variables.get("ansible_play_hosts")))
         if lost:
@@ -39,3 +39,15 @@ class ActionModule(Step):
                     "msg": f"{compact_hosts(lost)}: the connection was lost. If a guard is armed on the node, the node "
                            "rolls back when the guard expires"}
         return completed
+
+    def _of_removal(self) -> Outcome:
+        results = {name: self.variables.get(f"{prefix_of(name)}_result") or {} for name in MODULE_ORDER}
+        left: dict[str, list[str]] = {}
+        for name, result in results.items():
+            if result.get("left_to"):
+                left.setdefault(result["left_to"], []).append(name)
+        removed = ", ".join(name for name, result in results.items()
+                            if result.get("changed") and not result.get("left_to"))
+        details = [removed, *(f"the rules of {', '.join(names)} are left to {owner}" for owner, names in left.items())]
+        is_changed = any(result.get("changed") for result in results.values())
+        return Outcome(outcomes.CHANGED if is_changed else outcomes.UNCHANGED, "; ".join(filter(None, details)))

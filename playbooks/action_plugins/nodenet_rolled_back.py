@@ -1,26 +1,37 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The last task of rollback.yml on each node. The callback ``nodenet_report`` makes a table of its results."""
+"""The last tasks of rollback.yml. The callback ``nodenet_report`` makes a table of their results."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.after_rollback import (
+    finish_trials,
+    try_on_node,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
 class ActionModule(Step):
-    """Describe what the rollback has done."""
+    """Describe what the rollback has done, or try the expected connections after it."""
 
-    ARGUMENTS = {"choice": {"type": "dict", "required": True}, "rollback": {"type": "dict", "required": True}}
+    ARGUMENTS = {"choice": {"type": "dict"}, "rollback": {"type": "dict"},
+                 "tries": {"type": "str", "choices": ["node", "controller"]}}
 
-    def step(self, choice: dict[str, Any], rollback: dict[str, Any]) -> dict[str, Any]:
-        """Return ``outcome``: the result and the details for the table."""
+    def step(self, choice: dict[str, Any], rollback: dict[str, Any], tries: str | None) -> dict[str, Any]:
+        """Return ``outcome``: the result and the details for the table. The controller's try returns ``notes``."""
+        if tries == "node":
+            return shown_as_skipped(not try_on_node(self, self.variables))
+        if tries:
+            return {"notes": finish_trials(self, self.variables)}
         if not choice["undo"]:
             return {"outcome": [outcomes.UNCHANGED, choice["details"]]}
         details = f"{choice['details']}: {', '.join(rollback['restored']) or 'nothing to restore'}"
+        details = ". ".join([details, *rollback["not_restored"]])
         if not rollback["changed"]:
             return {"outcome": [outcomes.UNCHANGED, details]}
         return {"outcome": [outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK, details]}

@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import NO_RUN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes, runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
@@ -30,9 +32,12 @@ class ActionModule(Step):
         fleet = runs.FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
                                arguments["reading_began"])
         selected, folder = arguments["run"], arguments["dir"]
-        if selected == NO_RUN:
+        reason = f"nodenet_rollback_run is {NO_RUN}" if selected == NO_RUN else ""
+        if not fleet.has(selected) and hosts <= set(read) and _is_own_last_run(selected, folder, hosts):
+            reason = f"run {selected} has ended before it changed a node"
+        if reason:
             return {"choices": {host: choice._asdict() for host, choice in fleet.keep_all().items()},
-                    "notes": [f"There is nothing to roll back, because nodenet_rollback_run is {NO_RUN}."]}
+                    "notes": [f"There is nothing to roll back, because {reason}."]}
         return self._select(fleet, selected, folder, hosts, left_out)
 
     def _select(self, fleet: runs.FleetRuns, given: str, folder: str, hosts: set[str],
@@ -53,11 +58,22 @@ class ActionModule(Step):
                     "outcomes": [[outcomes.NOT_REACHED, "", list(read)]]}
         if not any(choice.undo for choice in choices.values()):
             notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
+            if is_default and (earlier := fleet.last_change()):
+                notes += [f"To undo the earlier {fleet.describe(earlier)}:", f"  {rollback_command(earlier)}"]
         elif is_default and (failures := _failure_after(fleet, selected, folder, hosts | left_out)):
             choices = fleet.keep_all()
             notes = [*failures, "There is nothing to roll back. No node was changed.",
                      f"To undo the earlier {fleet.describe(selected)}:", f"  {rollback_command(selected)}"]
-        return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "notes": notes}
+        return {"choices": {host: choice._asdict() for host, choice in choices.items()},
+                "notes": [*notes, *fleet.passed_over(choices)],
+                "undoes": any(choice.undo for choice in choices.values())}
+
+
+def _is_own_last_run(run_id: str, folder: str, hosts: set[str]) -> bool:
+    # A file that cannot be read must not stop the rollback of a named run.
+    with suppress(OSError, StateError):
+        return runs.last_run_on(folder, hosts) == run_id
+    return False
 
 
 def _failure_after(fleet: runs.FleetRuns, run_id: str, folder: str, hosts: set[str]) -> list[str]:

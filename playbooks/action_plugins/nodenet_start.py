@@ -21,7 +21,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.batches import BatchLimits, plan_batches
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded import announce_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import (
     NEXT_CANARY,
     RunningBatch,
@@ -92,8 +91,6 @@ class ActionModule(Step):
         batches = plan_batches(list(windows), {}, (), limits)
         with ReviewStore.locked() as store:
             store.batches = batches
-        if window.has_guard and not self._task.check_mode:
-            announce_run(run_id, window.guard_seconds(RunningBatch(max(batches, key=len), limits.forks).waves))
         judges_losses = any(of_host.settings.refuses_losses or of_host.compares_losses or of_host.tries_connections
                             for of_host in windows.values())
         return {**snapshot, "run_id": run_id, "judges_losses": judges_losses,

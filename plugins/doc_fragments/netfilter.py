@@ -146,6 +146,12 @@ options:
         written.
       - The collection's roles and playbooks set this option. Do not set it in a task.
     type: bool
+  leave_to_owner:
+    description:
+      - Internal. With O(state=absent), leave the rules to a running kube-proxy or Felix instead of failing.
+      - The collection's roles and playbooks set this option. Do not set it in a task.
+    type: bool
+    version_added: 0.12.0
   keep_reachable:
     description:
       - Internal. The C(host) and C(port) on which Ansible reaches the node. Rules that take them over are not written.
@@ -275,6 +281,11 @@ followed:
   returned: on a node on which the role C(metal.nodenet.follow) keeps the rules of this module up to date
   type: bool
   version_added: 0.7.0
+left_to:
+  description: The running program that keeps the rules.
+  returned: if the playbook C(metal.nodenet.remove) has found kube-proxy or Felix
+  type: str
+  version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)

@@ -27,6 +27,7 @@ from .stored.formats import (
     OLD_SETTINGS,
     ROLLBACK_SNAPSHOT,
     RUN_HISTORY,
+    RUN_WRITES,
 )
 
 DEFAULT_PATH = "/var/lib/nodenet"
@@ -54,7 +55,8 @@ LOG = "guard.log"
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
-                    "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS}
+                    "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
+                    "writes.json": RUN_WRITES}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

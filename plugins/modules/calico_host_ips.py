@@ -177,6 +177,11 @@ followed:
   returned: on a node on which the role C(metal.nodenet.follow) keeps the rules of this module up to date
   type: bool
   version_added: 0.7.0
+left_to:
+  description: The running program that keeps the rules.
+  returned: if the playbook C(metal.nodenet.remove) has found kube-proxy or Felix
+  type: str
+  version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)

@@ -15,10 +15,11 @@ author:
 description:
   - Protects a node from changes that make it unreachable. Arm a guard before a change and confirm it after you have
     tested the node. If the confirmation does not arrive in time, the node restores the previous rules by itself.
-  - A rollback restores the rules and sets of each module that has written since the guard was armed. Rules that other
-    programs have written in the meantime are kept.
-  - If kube-proxy or Felix has started since the guard was armed, its rules are left to it. Only O(state=rolled_back)
-    with O(undo_confirmed=true) or without O(run_id) restores them anyway, with a warning.
+  - A rollback restores the rules and sets of each module that has changed them since the guard was armed. Of a module
+    that has only stored its configuration, it restores only that. Rules that other programs have written in the
+    meantime are kept.
+  - The rules of a running kube-proxy or Felix are left to it, unless the run has written them with C(takeover) beside
+    the same process, or O(takeover) is set.
   - The guard runs on the node and needs neither Ansible nor the controller. It is a systemd timer, or a background
     process where systemd cannot manage the network namespace.
   - If the node restarts while a guard is armed, it restores the previous rules at boot. This needs systemd or a call of
@@ -37,7 +38,8 @@ options:
       - V(confirmed) keeps the changes and stops the timer. Ansible opens a new connection for this task, so a node that
         cannot be reached after the change is not confirmed.
       - V(rolled_back) rolls back the run O(run_id), or the run whose guard is armed. If no guard is armed and O(run_id)
-        is not set, it restores the state before the last confirmed run that changed something.
+        is not set, it restores the state before the last confirmed run that changed rules or options. A run that
+        only stores newer objects or sets sysctls has nothing to undo after its confirmation.
       - V(gathered) returns the guard and the saved data of the node in RV(status), and its recent runs in RV(runs).
     type: str
     choices: [armed, confirmed, rolled_back, gathered]
@@ -56,6 +58,13 @@ options:
     type: bool
     default: false
     version_added: 0.2.0
+  takeover:
+    description:
+      - Whether O(state=rolled_back) restores the rules of the run although kube-proxy or Felix is running. Restart that
+        program afterwards, or it can keep old rules until it writes all of them again.
+    type: bool
+    default: false
+    version_added: 0.12.0
   timeout:
     description:
       - Seconds between arming and the rollback, from 5 to 86400. The run and its tests must finish in this time.
@@ -149,6 +158,14 @@ guard:
     timer: systemd
     controller: admin@control
     state_dir: /var/lib/nodenet
+wrote:
+  description: What the run has written. V(rules) and V(options) can be undone after the confirmation, and V(objects)
+    and V(sysctls) cannot. V(options) and V(objects) mean that a module has only stored its configuration.
+  returned: for O(state=confirmed), if the guard was armed
+  type: list
+  elements: str
+  sample: [rules, sysctls]
+  version_added: 0.12.0
 restored:
   description: What the rollback restores, which are tables, sets and last-applied configurations.
   returned: for O(state=rolled_back)
@@ -156,7 +173,7 @@ restored:
   elements: str
   sample: [ipv4 nat, last-applied configuration of kube_nat_chains]
 not_restored:
-  description: Says which rules of the run stay, because kube-proxy or Felix has started since the guard was armed.
+  description: Says which rules stay as they are, because kube-proxy or Felix is running.
   returned: for O(state=rolled_back)
   type: list
   elements: str
@@ -172,7 +189,7 @@ messages:
   type: list
   elements: str
 runs:
-  description: The recent runs with a guard, oldest first, except those that were confirmed without a change.
+  description: The recent runs with a guard, oldest first, except those that were confirmed without a write.
   returned: for O(state=gathered)
   type: list
   elements: dict
@@ -189,6 +206,11 @@ runs:
     has_snapshot:
       description: Whether the node has the state before this run.
       type: bool
+    wrote:
+      description: See RV(wrote). It is null for a run of a release before 0.12.0.
+      type: list
+      elements: str
+      version_added: 0.12.0
 since_last_run:
   description: What tasks without a guard have changed since the last confirmed run. Healing and the service that
     follows the cluster do not count.

@@ -19,6 +19,7 @@ from ..cluster.input import ClusterFile, cluster_objects, node_name_of, read_inp
 from ..cluster.kinds import markers, names_of_pods
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
+from ..reconcile.owner import is_followed_node
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, FOLLOW_UNSAVED, has_run, is_running, read_runtime_file
 from ..state_dir import FOLLOW, StateDir
@@ -69,11 +70,6 @@ class FollowedInput(NamedTuple):
 def as_items(objects: dict[str, list[Any]]) -> list[Any]:
     """Return objects by kind as the items of a cluster file. A kind without objects was read, and is empty."""
     return [*(item for items in objects.values() for item in items), *markers(objects)]
-
-
-def is_followed_node(state_dir: StateDir) -> bool:
-    """Return whether the role ``follow`` is installed."""
-    return state_dir.exists(FOLLOW, "configuration.json")
 
 
 def may_be_followed(task: ModuleOptions) -> bool:

@@ -16,10 +16,11 @@ from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext, WriteNeeded
-from ..reconcile.dataplane import Dataplane, DataplanePlan
+from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.flow_cleanup import is_interrupted
+from ..reconcile.owner import Owner, is_followed_node, owner_of
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions, RunOptions
@@ -27,7 +28,7 @@ from ..state_dir import PENDING, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from . import last_applied
-from .commit_confirm import guard, later_changes
+from .commit_confirm import guard, later_changes, writes
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import contradictions, has_other_rules
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
@@ -37,7 +38,6 @@ from .followed_input import (
     FollowedInput,
     followed_input,
     input_for_check,
-    is_followed_node,
     may_be_followed,
     stored_cluster,
     unfollowed_names,
@@ -54,6 +54,9 @@ from .lost_values import BlankJudge
 from .option_changes import configured_changes, given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
 from .taken_over import has_other_objects, options_before
+
+#: The options with objects that change in a cluster without anybody's edit of the variables.
+_OF_CLUSTER = ("cluster", "services", "endpoint_slices", "hosts", "objects", "bgp_configuration", "named_pods")
 
 
 def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
@@ -116,6 +119,7 @@ class _Session:
         self._remembered: bool | None = None
         #: The result of the module's ``input_check``. None until ``_build`` has run.
         self._plan_check: PlanCheck | None = None
+        self._changes_rules = False
         #: In a handover to the follower: the old values of the changed options, if they are known.
         self._options_before: Params | None = None
         #: The fields of the result with these names.
@@ -135,10 +139,10 @@ class _Session:
             BlankJudge(self._module, self._task, self._earlier, self._detection, self._context,
                        self._followed_objects).judge(self._stored)
         options, cache = self._options, self._cache()
-        result = self._cached_result(cache) or self._reconcile()
+        result = self._left_by_removal() or self._cached_result(cache) or self._reconcile()
         if self._remembered is None:
             self._commit(result)
-        if cache and not (options.check_mode and result.changed):
+        if cache and not result.left_to and not (options.check_mode and result.changed):
             cache.write(result, self._context.warnings, self._configuration.kept)
         # The next run must not get this warning from the cache.
         if self._older_objects:
@@ -148,13 +152,26 @@ class _Session:
             if options.state == "present":
                 result = self._with_left_nodes(self._with_option_changes(result))
             else:
-                result = result._replace(removes_all=self._task.exclusive)
+                result = result._replace(removes_all=self._task.exclusive and not result.left_to)
         elif not self._context.may_write:
             # The look of a pinned run has found no change. Its result is compared with the plan.
             result = self._with_review(result)
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result
+
+    def _owner(self) -> Owner:
+        return owner_of(self._module.name, self._context.node, self._state_dir, self._options.takeover)
+
+    def _left_by_removal(self) -> RunResult | None:
+        """Return the result of a removal that only drops the last-applied configuration; None for any other run."""
+        if not (self._options.leave_to_owner and self._options.state == "absent"):
+            return None
+        owner = self._owner()
+        if not owner.is_program:
+            return None
+        self._context.warnings.append(f"{owner.describe([self._module.name])}.")
+        return RunResult(PlanSummary(), timings=self._context.timer.timings, left_to=owner.programs[0].name)
 
     def _cache(self) -> ResultCache | None:
         facts = self._module.facts if self._followed_objects is None else None
@@ -176,18 +193,16 @@ class _Session:
         # The plan for a shared table decides how much of it is read.
         if self._detection.table and self._module.absent_part is None:
             self._context.read_ahead(self._detection.table)
-        return run(self._context, self._build, self._before_write, self._commit, self._check_plans,
+        return run(self._context, self._build, self._before_plan, self._commit, self._check_plans,
                    self._leaves_rules_to_proxy)
 
-    def _leaves_rules_to_proxy(self, dataplane: Dataplane, plans: Sequence[DataplanePlan]) -> bool:
+    def _leaves_rules_to_proxy(self, plans: Sequence[DataplanePlan]) -> bool:
         """Return whether the run only stores options for the follower, because kube-proxy has their rules.
 
         Both get each change of endpoints at a slightly different time, so these do not count.
         """
         review, options = self._module.review, self._options
-        if self._followed_objects is None or review is None or options.takeover or not options.remember:
-            return False
-        if not any(program.is_process for program in dataplane.other_programs()):
+        if self._followed_objects is None or review is None or not options.remember or not self._owner().is_program:
             return False
         if any(plans) and review(self._followed_detection(), self._context, plans)["changes"]:
             return False
@@ -211,6 +226,7 @@ class _Session:
         return self._module.build(self._params, objects, self._context)
 
     def _check_plans(self, plans: Sequence[DataplanePlan]) -> None:
+        self._changes_rules = any(plans)
         if self._followed.refusal and any(plans) and (self._followed.is_unsaved or has_other_objects(
                 self._module, self._followed_detection(), self._context, self._stored)):
             raise StateError(self._followed.refusal)
@@ -223,8 +239,12 @@ class _Session:
     def _followed_detection(self) -> Detection[ModuleOptions]:
         return replace(self._detection, objects=self._detection.objects or self._followed_objects)
 
-    def _before_write(self) -> None:
-        """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
+    def _before_plan(self) -> None:
+        """Prepare to carry out a plan. Without changes of rules, it only deletes flows."""
+        self._before_write(writes.RULES if self._changes_rules else writes.OBJECTS)
+
+    def _before_write(self, kind: str) -> None:
+        """Raise ``StateError`` if this run must not change the node. Otherwise note what it writes."""
         if not self._context.may_write:
             raise WriteNeeded(self._followed.warning)
         if self._task.expect_followed not in (None, self._followed_objects is not None):
@@ -236,8 +256,11 @@ class _Session:
             check_agent(self._state_dir)
         if self._is_guarded:
             _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
-        guard.begin_write(self._state_dir, self._options.guard, self._module.name)
-        if not self._is_guarded:
+        guard.begin_write(self._state_dir, self._options.guard)
+        if self._is_guarded:
+            writes.note_module(self._state_dir, self._module.name, kind, self._options.takeover)
+            guard.note_written(self._state_dir, self._module.name)
+        elif kind != writes.OBJECTS:
             later_changes.note(self._state_dir, self._module.name)
 
     def _with_review(self, result: RunResult) -> RunResult:
@@ -288,7 +311,7 @@ class _Session:
         if self._followed.warning and self._followed_objects is None and result.changed:
             self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
-            self._before_write()
+            self._before_write(writes.OPTIONS)
         self._remembered = options.remember and self._store()
         if not options.check_mode:
             self._record()
@@ -328,7 +351,7 @@ class _Session:
         if self._has_only_newer_export(configuration) or self._has_only_moved_pods(configuration):
             return False
         if not options.check_mode:
-            self._before_write()
+            self._before_write(writes.OBJECTS if _has_same_options(self._stored, configuration) else writes.OPTIONS)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
 
@@ -352,6 +375,14 @@ class _Session:
             return False
         has_same_options = last_applied.is_stored(state_dir, new.with_source_of(stored), self._is_guarded)
         return has_same_options and not has_other_rules(self._module, self._detection, self._context, stored, new)
+
+
+def _has_same_options(old: Configuration, new: Configuration) -> bool:
+    """Return whether two configurations differ at most in the objects of the cluster."""
+    if old.params is None or new.params is None:
+        return False
+    return all(old.params.get(name) == new.params.get(name)
+               for name in {*old.params, *new.params}.difference(_OF_CLUSTER))
 
 
 def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],

@@ -12,22 +12,18 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ..agent import last_applied
-from ..agent.commit_confirm import guard, history, later_changes, rollback
+from ..agent.commit_confirm import guard, history, later_changes, rollback, writes
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
 from ..agent.commit_confirm.steps import diff_steps
-from ..agent.commit_confirm.successors import SERVICE_MODULE
 from ..agent.installed_agent import check_agent
 from ..agent.lock import locked
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.process import run_to_completion
-from ..netfilter.kernel.programs import EMBEDDING_PROGRAMS, FELIX_PROGRAMS, PROXY_PROGRAMS, describe, running_programs
 from ..option_table import option
 from ..reconcile.failure import ReconcileError
 from ..reconcile.states import check_numbers
-from ..state_dir import APPLIED, PENDING
 from ..stored.format import StateError
 from .node_agent import AgentOptions, install
 
@@ -45,6 +41,7 @@ class GuardOptions(AgentOptions):
     state: str = option("str", choices=["armed", "confirmed", "rolled_back", "gathered"], required=True)
     run_id: str | None = option("str")
     undo_confirmed: bool = option("bool", False)
+    takeover: bool = option("bool", False)
     timeout: int = option("int", 120)
     lock_timeout: int = option("int", 10)
     diff_limit: int = option("int", 5000)
@@ -63,8 +60,8 @@ class GuardOptions(AgentOptions):
         return self.run_id or ""
 
     @property
-    def takes_over(self) -> bool:
-        """Whether a rollback restores rules that kube-proxy or Felix manages. A run that ends itself does not."""
+    def may_undo_confirmed(self) -> bool:
+        """Whether a rollback can concern the last confirmed run."""
         return self.undo_confirmed or not self.run
 
 
@@ -115,7 +112,8 @@ def _confirm(options: GuardOptions, warn: Warn) -> Result:
         if not options.check_mode:
             confirm(state_dir, current)
             try_to_finish_confirmation(state_dir, warn)
-        return {"changed": True, "guard": current.as_result(state_dir)}
+        return {"changed": True, "guard": current.as_result(state_dir),
+                "wrote": writes.read(state_dir, run_id, current.since).kinds()}
 
 
 def _roll_back(options: GuardOptions, warn: Warn) -> Result:
@@ -126,7 +124,7 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
         if not options.check_mode:
             try_to_finish_confirmation(state_dir, warn)
             # The snapshot of the last confirmed run may not be in its place yet.
-            if options.takes_over and state_dir.exists(*guard.CONFIRMED):
+            if options.may_undo_confirmed and state_dir.exists(*guard.CONFIRMED):
                 rollback.check_recorded(state_dir)
         current = guard.read_armed(state_dir)
         is_armed = current is not None and current.run_id == options.run
@@ -148,12 +146,10 @@ def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Wa
     """Return the plan of a rollback, and warn about kube-proxy and Felix."""
     def make_plan() -> rollback.RollbackPlan:
         if current is None:
-            return rollback.plan_previous(options.directory, options.lock_timeout)
-        return rollback.plan_rollback(options.directory, current, options.lock_timeout, takeover=options.takes_over)
+            return rollback.plan_previous(options.directory, options.lock_timeout, options.takeover)
+        return rollback.plan_rollback(options.directory, current, options.lock_timeout, takeover=options.takeover)
 
     plan = rollback.again_after_hang(make_plan, log)
-    if any(plan.steps) and options.takes_over:
-        _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)
     if current is None:
         _warn_about_later_changes(options, warn)
     for sentence in (*plan.not_restored, *plan.warnings):
@@ -162,12 +158,15 @@ def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Wa
 
 
 def _warn_about_later_changes(options: GuardOptions, warn: Warn) -> None:
-    """Warn if the rollback of the last confirmed run undoes more than that run."""
+    """Warn if the rollback of the last confirmed run undoes more than that run, or is not that of the newest one."""
     # A damaged history must not stop a rollback.
     with contextlib.suppress(StateError):
         later = later_changes.as_result(options.directory)
         if undone := [later_changes.describe(change) for change in later["changes"] if change["in_rollback"]]:
             warn(f"the rollback also undoes later changes without a guard: {', '.join(undone)}.")
+        for passed in [] if options.run else history.without_undo(options.directory)[-1:]:
+            warn(f"the rollback passes over the later run {passed.run_id}, which has written only "
+                 f"{' and '.join(passed.kinds())}.")
         if not later["is_complete"]:
             warn("an earlier release has confirmed this run, and has not noted later tasks without remember. If such "
                  "a task has changed the rules of the same modules, the rollback undoes that, too.")
@@ -185,31 +184,6 @@ def _carry_out(options: GuardOptions, current: ArmedGuard | None, differs: bool,
         # The other families may have been restored.
         has_begun = current is not None or guard.is_rolling_back(state_dir)
         raise ReconcileError(str(error), {"changed": differs and has_begun, "messages": messages}) from None
-
-
-def _warn_about_owners(options: GuardOptions, written: tuple[str, str], warn: Warn) -> None:
-    """Warn if kube-proxy or Felix manages the rules that a rollback restores. ``written``: the file of the modules."""
-    modules = set(guard.read_modules(options.directory, written))
-    names = [*FELIX_PROGRAMS] if modules - {SERVICE_MODULE} else []
-    if SERVICE_MODULE in modules:
-        # k3s also runs while its proxy is switched off.
-        ignored = EMBEDDING_PROGRAMS if _has_taken_over(options) else ()
-        names += [name for name in PROXY_PROGRAMS if name not in ignored]
-    programs = running_programs(names)
-    if programs:
-        warn(f"{describe(programs)}. The rollback replaces rules of that program with old ones, which can stay until "
-             "it writes all its rules again. Restart it after the rollback.")
-
-
-def _has_taken_over(options: GuardOptions) -> bool:
-    """Return whether the service rules were last written with ``takeover``."""
-    for folder in (PENDING, APPLIED):
-        # A damaged file must not stop a rollback.
-        with contextlib.suppress(StateError):
-            configuration = last_applied.read(options.directory, folder, SERVICE_MODULE)
-            if configuration and configuration.params:
-                return bool(configuration.params.get("takeover"))
-    return False
 
 
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
@@ -262,10 +236,10 @@ def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
 def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
     if current is not None:
         rollback.roll_back(options.directory, current, "requested by the user", log, options.lock_timeout,
-                           takeover=options.takes_over)
+                           takeover=options.takeover)
     else:
-        rollback.again_after_hang(partial(rollback.roll_back_previous, options.directory, log, options.lock_timeout),
-                                  log)
+        rollback.again_after_hang(partial(rollback.roll_back_previous, options.directory, log, options.lock_timeout,
+                                          options.takeover), log)
     return True
 
 

@@ -14,12 +14,12 @@ from ..agent.commit_confirm.guard import configurations_in_force
 from ..agent.follow.options import read_options
 from ..agent.follow.resources import KINDS, follows_cluster
 from ..agent.follow.sharing import FollowerAnswer, FollowerState, ask_follower
-from ..agent.followed_input import is_followed_node
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, node_path
 from ..node_state.parts.follower import FollowerFault, FollowerHealth
 from ..node_state.state import NodeState
+from ..reconcile.owner import is_followed_node
 from ..runtime_files import FOLLOW_STARTS, FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, runtime_path
 from ..state_dir import FOLLOW, StateDir
 

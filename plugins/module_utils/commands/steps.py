@@ -23,9 +23,9 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
-from ..agent.followed_input import is_followed_node
 from ..agent.last_applied import MODULE_ORDER
 from ..reconcile.context import WriteNeeded
+from ..reconcile.owner import is_followed_node
 from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
 from ..state_dir import StateDir
 from ..system.localnet import BEFORE_RULES

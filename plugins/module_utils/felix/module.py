@@ -11,13 +11,14 @@ from typing import NamedTuple
 
 from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.kernel.iptables import Iptables
-from ..netfilter.kernel.programs import FELIX_PROGRAMS, OtherProgram
+from ..netfilter.kernel.programs import OtherProgram
 from ..netfilter.model import FAMILIES, DesiredState, Tables
 from ..netfilter.nftables.model import NftTable
 from ..netfilter.nftables.part import DesiredPart
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import Dataplane
 from ..reconcile.iptables.dataplane import IptablesDataplane
+from ..reconcile.owner import running_owners
 from ..reconcile.shared_table.dataplane import SharedTableDataplane
 from . import names
 from .address_names import address_names
@@ -127,7 +128,7 @@ def other_agents(node: NodeState, manages_table: bool = False) -> list[OtherProg
 
     A table ``calico`` that no module has created is a sign of Felix, too, except for a run that manages that table.
     """
-    programs = node.programs(FELIX_PROGRAMS)
+    programs = running_owners(node, has_services=False)
     if not manages_table and names.TABLE in node.table_names():
         table = in_nftables(node)
         if table.of_felix or not table.of_calico:

@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
-from ..netfilter.kernel.programs import PROXY_PROGRAMS, OtherProgram
+from ..netfilter.kernel.programs import OtherProgram
 from ..node_state.state import NodeState
+from ..reconcile.owner import running_owners
 
 #: Interfaces that only a certain proxy creates.
 _PROXY_INTERFACES = {"kube-ipvs0": "kube-proxy in IPVS mode"}
@@ -19,7 +20,7 @@ _REPLACEMENT_INTERFACES = {
 
 def other_proxies(node: NodeState) -> list[OtherProgram]:
     """Return the other proxies in this network namespace."""
-    return [*node.programs(PROXY_PROGRAMS), *_by_interface(node, _PROXY_INTERFACES), *replacing_proxies(node)]
+    return [*running_owners(node, has_services=True), *_by_interface(node, _PROXY_INTERFACES), *replacing_proxies(node)]
 
 
 def replacing_proxies(node: NodeState) -> list[OtherProgram]:

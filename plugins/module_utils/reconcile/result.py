@@ -97,6 +97,8 @@ class RunResult(NamedTuple):
     older_objects: Mapping[str, str] = {}
     #: The module and the stamp of its last run, if only the controller has the versions of this run.
     last_stamp: tuple[str, str] | None = None
+    #: The running program to which a removal has left the rules.
+    left_to: str = ""
 
     @property
     def changed(self) -> bool:
@@ -124,7 +126,8 @@ class RunResult(NamedTuple):
             "differences": self.differences and self.differences.to_json(), "traffic": self.traffic,
             "detected": self.detected, "option_changes": self.option_changes, "review": self.review,
             "remembered": self.remembered, "not_compared": text_of(self.not_compared) or None,
-            "not_judged": self.not_judged, "collected": self.collected, **self._for_summary()}
+            "not_judged": self.not_judged, "collected": self.collected, "left_to": self.left_to or None,
+            **self._for_summary()}
         if self.summary:
             fields.update(diff=[entry.to_json() for entry in self.diff], notes=list(self.summary.notes),
                           plan=self.counts, plan_sha256=self.summary.sha256,

@@ -21,7 +21,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         before_write: Callable[[], None] = lambda: None,
         after_write: Callable[[RunResult], None] = lambda _result: None,
         check_plans: PlanCheck = lambda _plans: None,
-        leaves_rules: Callable[[Dataplane, Sequence[DataplanePlan]], bool] = lambda *_planned: False) -> RunResult:
+        leaves_rules: Callable[[Sequence[DataplanePlan]], bool] = lambda _plans: False) -> RunResult:
     """Carry out any state in any dataplane. The warnings are in ``context``.
 
     ``build`` reads the module's input. See ``reconcile`` for ``before_write`` and ``after_write``.
@@ -47,7 +47,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
         plans = [plan] if removal is None else [plan, removal]
-        if leaves_rules(dataplane, plans):
+        if leaves_rules(plans):
             context.warnings.append(about_others(dataplane.other_programs(), "This run leaves the rules to it"))
             return RunResult(PlanSummary(), timings=context.timer.timings, plans=plans)
         check_plans(plans)

@@ -44,6 +44,8 @@ class RunOptions(OptionTable):
     expect_followed: bool | None = option("bool")
     #: ``host`` and ``port`` of Ansible's connection. See ``lockout.py``.
     keep_reachable: Mapping[str, Any] | None = option("dict")
+    #: With ``state: absent``: a running kube-proxy or Felix keeps its rules, and that is no error.
+    leave_to_owner: bool | None = option("bool")
     #: The stamp of the cluster file; see ``cluster/versions.py``.
     cluster_versions: str | None = option("str")
     #: See ``blanks.py``.
@@ -104,8 +106,8 @@ class ModuleOptions(RunOptions):
     @classmethod
     def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
         """Convert validated parameters. Those of audits, previews and stored files lack some of the controller."""
-        return super().from_params({"cluster_versions": None, "named_pods": None, "pod_addresses": None, **params},
-                                   check_mode)
+        return super().from_params({"cluster_versions": None, "named_pods": None, "pod_addresses": None,
+                                    "leave_to_owner": None, **params}, check_mode)
 
     @classmethod
     def inline_inputs(cls) -> list[str]:

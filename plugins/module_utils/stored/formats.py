@@ -67,6 +67,8 @@ RUN_HISTORY = Format("run history")
 OLD_SETTINGS = Format("old settings of the system")
 #: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.
 LATER_CHANGES = Format("later changes")
+#: The same holds for this one.
+RUN_WRITES = Format("writes of runs")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 #: In the cache. The agent does not read it.

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir, WriteError
 from ...stored.format import StateError
 from .. import last_applied
-from . import clock, guard, history, later_changes, timer
+from . import clock, guard, history, later_changes, timer, writes
 from .guard import ArmedGuard
 
 
@@ -23,7 +23,7 @@ def confirm(state_dir: StateDir, armed: ArmedGuard) -> None:
         raise StateError(f"the time of run {armed.run_id} was over at {guard.format_time(armed.deadline)}, so the node "
                          "rolls back. Arm a new guard and run again.")
     state_dir.move(guard.ARMED, guard.CONFIRMED)
-    if state_dir.exists(*guard.WRITTEN):
+    if writes.is_change(state_dir, armed.run_id, armed.since):
         later_changes.clear_runtime_files()
 
 
@@ -64,9 +64,9 @@ def try_to_finish_confirmation(state_dir: StateDir, warn: Callable[[str], None])
 
 
 def _record_confirmation(state_dir: StateDir, run_id: str, since: float) -> None:
-    has_written = state_dir.exists(*guard.WRITTEN)
-    history.add(state_dir, history.Run(run_id, since, guard.CONFIRMATION if has_written else history.UNCHANGED))
-    if has_written:
+    is_change = writes.is_change(state_dir, run_id, since)
+    history.add(state_dir, history.Run(run_id, since, guard.CONFIRMATION if is_change else history.UNCHANGED))
+    if is_change:
         later_changes.clear_stored(state_dir)
         if state_dir.exists(*guard.SNAPSHOT):
             state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)

@@ -18,8 +18,8 @@ from typing import Any, NamedTuple
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
-from ...netfilter.kernel.programs import running_programs
 from ...reconcile.context import RunContext
+from ...reconcile.owner import SERVICE_MODULE
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
 from ...state_dir import APPLIED, PENDING, StateDir
@@ -33,7 +33,6 @@ from ..last_applied import Configuration
 from ..modules import MODULES
 from .guard import configurations_in_force
 from .snapshot import Snapshot
-from .successors import SERVICE_MODULE, running_proxies
 
 #: Seconds that a rollback waits for a follower that has just started.
 _LOADING_TIME = 10.0
@@ -87,9 +86,7 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
             new = _newest_configuration(state_dir, module)
             if old is None or not follows_cluster(old) or (new and _leaves_rules(old, new)):
                 continue
-            if new and _is_left_to_proxy(old, new):
-                steps.append(FollowedStep(old, (), RunResult()))
-            elif (by_kind := _present_objects(state_dir, new or old)) is not None:
+            if (by_kind := _present_objects(state_dir, new or old)) is not None:
                 if new and follows_cluster(new):
                     old = old.with_source_of(new)
                 objects = as_items(by_kind)
@@ -103,10 +100,10 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
 def options_after_handover(state_dir: StateDir, snapshot: Snapshot) -> Configuration | None:
     """Return the options of kube-proxy's rules, which the follower keeps if its handover is rolled back.
 
-    A rollback does not start kube-proxy. The result is None if that runs, or if the snapshot lacks these options.
+    A rollback does not start kube-proxy. The result is None if the snapshot lacks these options.
     """
     old = snapshot.taken_over.get(SERVICE_MODULE)
-    if old is None or SERVICE_MODULE in snapshot.applied or running_proxies():
+    if old is None or SERVICE_MODULE in snapshot.applied:
         return None
     # The follower needs only the options, so a damaged file must not stop the rollback.
     with suppress(NetfilterError, ValueError, KeyError):
@@ -120,7 +117,7 @@ def options_after_handover(state_dir: StateDir, snapshot: Snapshot) -> Configura
     return old
 
 
-def idle_warnings(state_dir: StateDir, restored: Configuration | None) -> list[str]:
+def idle_warnings(state_dir: StateDir, restored: Configuration | None, has_proxy: bool) -> list[str]:
     """Return a sentence without its full stop if the follower stops updating Services with this configuration."""
     if restored and follows_cluster(restored):
         return []
@@ -128,18 +125,13 @@ def idle_warnings(state_dir: StateDir, restored: Configuration | None) -> list[s
         new = _newest_configuration(state_dir, SERVICE_MODULE)
         if new is None or not follows_cluster(new):
             return []
-    advice = "Apply again before you stop kube-proxy" if running_proxies() else "Start kube-proxy, or apply again"
+    advice = "Apply again before you stop kube-proxy" if has_proxy else "Start kube-proxy, or apply again"
     return ["after the rollback, nodenet-follow has no options for Services, so it neither updates their rules nor "
             f"answers their health checks. {advice}"]
 
 
 def _newest_configuration(state_dir: StateDir, module: str) -> Configuration | None:
     return last_applied.read(state_dir, PENDING, module) or last_applied.read(state_dir, APPLIED, module)
-
-
-def _is_left_to_proxy(old: Configuration, new: Configuration) -> bool:
-    """Return whether kube-proxy writes the rules, and the run has changed none of their options."""
-    return MODULES[old.module].has_services and old.params == new.params and bool(running_programs(["kube-proxy"]))
 
 
 def _leaves_rules(old: Configuration, new: Configuration) -> bool:

@@ -110,8 +110,8 @@ def read_armed(state_dir: StateDir) -> ArmedGuard | None:
     return ArmedGuard(**{field: found[field] for field in _FIELDS})
 
 
-def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
-    """Check that a module may write now, and note that it does. Call this under the lock, before the first change.
+def begin_write(state_dir: StateDir, run_id: str | None) -> None:
+    """Check that a module may write now. Call this under the lock, before the first change.
 
     ``run_id``: the run's guard, if it has one. Raises ``StateError`` if the module must not write.
     """
@@ -127,6 +127,10 @@ def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
         raise StateError(f"guard: the time of run {run_id} was over at {format_time(armed.deadline)}. The node is "
                          "about to roll back. Arm a new guard and run again.")
     declare(Purpose.GUARDED_WRITE)
+
+
+def note_written(state_dir: StateDir, module: str) -> None:
+    """Note that a module of the armed run changes rules or its configuration. Raises ``StateError``."""
     modules = read_modules(state_dir, WRITTEN) if state_dir.exists(*WRITTEN) else []
     if module not in modules:
         state_dir.write_json({"modules": [*modules, module]}, *WRITTEN)

@@ -10,15 +10,16 @@ must also work on a full disk, need not write here.
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...state_dir import GUARD, PREVIOUS, StateDir
 from ...stored.format import StateError
-from . import guard
+from . import guard, writes
 
 HISTORY = (GUARD, "history.json")
 
-#: Outcomes besides those in ``guard``: not ended yet; confirmed without a change; confirmed, and rolled back later.
+#: Outcomes besides those in ``guard``: not ended yet; confirmed with nothing to undo; confirmed, and rolled back later.
 ARMED = "armed"
 UNCHANGED = "unchanged"
 UNDONE = "undone"
@@ -67,8 +68,9 @@ def add(state_dir: StateDir, run: Run) -> None:
     noted = read(state_dir)
     runs = _with_run(noted, run)
     if runs != noted:
-        # A run without changes stays only while last.json may name it.
-        named = (run.run_id, (state_dir.read_json(*guard.LAST) or {}).get("run_id"))
+        # A run that has written nothing stays only while last.json may name it.
+        named = {run.run_id, (state_dir.read_json(*guard.LAST) or {}).get("run_id"),
+                 *(record.run_id for record in writes.read_all(state_dir).values() if record.kinds())}
         _write(state_dir, [kept for kept in runs if kept.outcome != UNCHANGED or kept.run_id in named])
 
 
@@ -80,19 +82,38 @@ def mark_undone(state_dir: StateDir) -> None:
 
 
 def as_result(state_dir: StateDir) -> list[dict[str, Any]]:
-    """Return the runs as ``commit_guard`` does: with the one that is armed, and without those that changed nothing."""
+    """Return the runs as ``commit_guard`` does: with the one that is armed, and without those that wrote nothing."""
     runs, armed = read(state_dir), guard.read_armed(state_dir)
     confirming = state_dir.read_json(*guard.CONFIRMED)
     if confirming:
-        outcome = guard.CONFIRMATION if state_dir.exists(*guard.WRITTEN) else UNCHANGED
-        runs = _with_run(runs, Run(confirming["run_id"], confirming["since"], outcome))
+        run_id, since = confirming["run_id"], confirming["since"]
+        outcome = guard.CONFIRMATION if writes.is_change(state_dir, run_id, since) else UNCHANGED
+        runs = _with_run(runs, Run(run_id, since, outcome))
     if armed:
         runs = _with_run(runs, Run(armed.run_id, armed.since, ARMED))
     change = last_change(runs) if confirming or state_dir.exists(*guard.PREVIOUS_SNAPSHOT) else None
-    return [{"run_id": run.run_id, "since": run.since,
-             "outcome": guard.ROLLED_BACK if run.outcome == UNDONE else run.outcome,
-             "has_snapshot": run.outcome == ARMED or run is change}
-            for run in runs if run.outcome != UNCHANGED]
+    kinds = {key: record.kinds() for key, record in writes.read_all(state_dir).items()}
+    public = {UNDONE: guard.ROLLED_BACK, UNCHANGED: guard.CONFIRMATION}
+    return [{"run_id": run.run_id, "since": run.since, "outcome": public.get(run.outcome, run.outcome),
+             "has_snapshot": run.outcome == ARMED or run is change, "wrote": kinds.get((run.run_id, run.since))}
+            for run in runs if run.outcome != UNCHANGED or kinds.get((run.run_id, run.since))]
+
+
+def writes_of_last_change(state_dir: StateDir) -> writes.RunWrites:
+    """Return the record of the run whose snapshot is in ``previous``. A damaged history must not stop its rollback."""
+    with suppress(StateError):
+        if change := last_change(read(state_dir)):
+            return writes.read(state_dir, change.run_id, change.since)
+    return writes.RunWrites("", 0)
+
+
+def without_undo(state_dir: StateDir) -> list[writes.RunWrites]:
+    """Return the confirmed runs since the last change, which have written only objects or sysctls."""
+    runs, records = read(state_dir), writes.read_all(state_dir)
+    change = last_change(runs)
+    later = [records.get((run.run_id, run.since)) for run in runs[runs.index(change) + 1 if change else 0:]
+             if run.outcome == UNCHANGED]
+    return [record for record in later if record and record.kinds()]
 
 
 def _with_run(runs: list[Run], run: Run) -> list[Run]:

@@ -4,7 +4,8 @@
 """Which modules have changed the node without a guard since its last confirmed run.
 
 The snapshot of that run is older than these changes, so its rollback undoes them, too. Healing and the program that
-follows the cluster only repeat a last-applied configuration, and note nothing.
+follows the cluster only repeat a last-applied configuration, and note nothing. Neither does a module that only stores
+newer objects.
 
 A change is noted twice. The state directory keeps it over a reboot. A runtime file keeps it if the disk is full, or if
 the task has named another state directory. Neither can keep a task from writing.
@@ -23,7 +24,7 @@ from ...runtime_files import read_runtime_file, write_runtime_file
 from ...state_dir import APPLIED, GUARD, PREVIOUS, StateDir
 from ...stored.format import StateError
 from ..last_applied import MODULE_ORDER
-from . import guard, history
+from . import guard, history, writes
 
 LATER = (GUARD, "later.json")
 
@@ -56,7 +57,8 @@ def as_result(state_dir: StateDir) -> dict[str, Any]:
         return {"changes": [], "is_complete": True}
     later = read(state_dir)
     try:
-        restored = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
+        restored = history.writes_of_last_change(state_dir).with_rules(
+            guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN))
     except StateError:
         # Only the rollback of that run must fail because of this file.
         restored = list(MODULE_ORDER)
@@ -125,7 +127,8 @@ def _write(state_dir: StateDir, later: LaterChanges) -> None:
 
 def _read_stored(state_dir: StateDir) -> LaterChanges:
     """Return what the state directory tells. A damaged file counts as none, because it must not stop a rollback."""
-    if state_dir.exists(*guard.CONFIRMED) and state_dir.exists(*guard.WRITTEN):
+    confirming = state_dir.read_json(*guard.CONFIRMED)
+    if confirming and writes.is_change(state_dir, str(confirming.get("run_id")), confirming.get("since", 0.0)):
         # The files are still those of the run before the one that is being confirmed.
         return LaterChanges({}, is_complete=True)
     run_id = _last_run_id(state_dir)

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from ...state_dir import StateDir
 from ...stored.format import StateError
 from ..lock import locked
-from . import guard
+from . import guard, writes
 
 #: A path, and its content; None if there was no such file.
 OldSetting = tuple[str, "str | None"]
@@ -26,6 +26,7 @@ def saving(state_dir: StateDir, run_id: str) -> Iterator[Callable[[str, str | No
         if armed is None or armed.run_id != run_id:
             raise StateError(f"guard: {guard.why_not_armed(state_dir, run_id)}")
         if path not in dict(saved):
+            writes.note_sysctls(state_dir)
             files = [{"path": name, "content": text} for name, text in (*saved, (path, content))]
             state_dir.write_json({"files": files}, *guard.SYSTEM)
 

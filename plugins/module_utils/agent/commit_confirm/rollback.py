@@ -30,21 +30,21 @@ from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import run_to_completion
 from ...node_state.from_kernel import KernelState
+from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...state_dir import APPLIED, PENDING, StateDir, WriteError
 from ...stored.format import NewerFormatError, StateError
 from .. import last_applied
 from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
-from ..followed_input import is_followed_node
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare, locked
-from . import clock, guard, history, later_changes, old_settings, timer
+from . import clock, guard, history, later_changes, old_settings, timer, writes
 from .blockers import Blockers
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
+from .scope import RollbackScope, programs_by_module
 from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
-from .successors import SERVICE_MODULE, describe_successors, successors
 
 if TYPE_CHECKING:
     from .followed_steps import FollowedStep
@@ -96,6 +96,8 @@ def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: 
     now = time.time()
     armed = ArmedGuard(run_id, now, now + timeout, timer.available_timer(), agent, controller)
     history.add(state_dir, history.Run(run_id, now, guard.ROLLED_BACK))
+    writes.begin(state_dir, writes.RunWrites(run_id, now, programs_by_module()),
+                 kept={run.run_id for run in history.read(state_dir)})
     if guard.last_outcome(state_dir, run_id)[0]:
         state_dir.remove(*guard.LAST)
     clock.start(run_id, now)
@@ -144,18 +146,17 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
     written = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    programs = {} if takeover else successors(armed)
-    owned = [module for module in MODULE_ORDER if module not in programs]
-    modules = [module for module in owned if module in written]
-    maybe_lost = owned if rebooted else []
-    steps = _steps(snapshot, modules, _followed_steps(state_dir, snapshot, modules), lock_timeout, maybe_lost)
+    scope = RollbackScope(state_dir, writes.read(state_dir, armed.run_id, armed.since), written, takeover)
+    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope.followed()), lock_timeout,
+                   scope.lost_by_reboot() if rebooted else ())
     # A run can replace a record without a write.
-    recorded = [module for module in owned if module in written or module in snapshot.records]
-    kept, warnings = _left_to_follower(state_dir, snapshot, modules)
-    return RollbackPlan(steps, _changed_records(snapshot, recorded), _option_records(snapshot, owned),
-                        list(kept.values()), describe_successors(programs, written), warnings,
-                        # kube-proxy and Felix need the same sysctls.
-                        () if programs else _old_settings(state_dir, warnings))
+    recorded = [module for module in MODULE_ORDER if module in written or module in snapshot.records]
+    kept, warnings = _left_to_follower(state_dir, snapshot, scope)
+    # A kube-proxy or Felix that has started since needs the same sysctls, and has found them set.
+    settings = () if scope.has_new_program() else _old_settings(state_dir, warnings)
+    return RollbackPlan(steps, _changed_records(snapshot, scope.changeable(recorded)),
+                        _option_records(snapshot, scope.changeable()), list(kept.values()), scope.left_rules(),
+                        [*warnings, *(scope.overridden() if any(steps) else ())], settings)
 
 
 def _old_settings(state_dir: StateDir, warnings: list[str]) -> list[old_settings.OldSetting]:
@@ -171,21 +172,22 @@ def _describe_settings(settings: Sequence[old_settings.OldSetting]) -> list[str]
 
 
 def _left_to_follower(state_dir: StateDir, snapshot: Snapshot,
-                      modules: Sequence[str]) -> tuple[dict[str, Configuration], list[str]]:
+                      scope: RollbackScope) -> tuple[dict[str, Configuration], list[str]]:
     """Return the configurations that the follower needs besides the snapshot's, and a warning if it gets none."""
-    if SERVICE_MODULE not in modules or not is_followed_node(state_dir):
+    if SERVICE_MODULE not in scope.written or not is_followed_node(state_dir):
         return {}, []
     # This loads the code of all modules.
     from .followed_steps import idle_warnings, options_after_handover
 
-    if kept := options_after_handover(state_dir, snapshot):
+    has_proxy = bool(scope.owners[SERVICE_MODULE].programs)
+    if not has_proxy and (kept := options_after_handover(state_dir, snapshot)):
         return {SERVICE_MODULE: kept}, []
-    return {}, idle_warnings(state_dir, snapshot.applied.get(SERVICE_MODULE))
+    return {}, idle_warnings(state_dir, snapshot.applied.get(SERVICE_MODULE), has_proxy)
 
 
 def _followed_steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[str]) -> list[FollowedStep]:
     """Return the steps of those modules that keep the objects of the follower."""
-    if not modules or not is_followed_node(state_dir):
+    if not modules:
         return []
     # This loads the code of all modules.
     from .followed_steps import plan_followed
@@ -193,11 +195,11 @@ def _followed_steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[s
     return plan_followed(state_dir, snapshot, modules)
 
 
-def _steps(snapshot: Snapshot, modules: Sequence[str], followed: Sequence[FollowedStep], lock_timeout: int,
+def _steps(snapshot: Snapshot, scope: RollbackScope, followed: Sequence[FollowedStep], lock_timeout: int,
            maybe_lost: Sequence[str] = ()) -> list[Step]:
-    """Return the steps that restore these modules: from the snapshot, unless one of ``followed`` does it."""
+    """Return the steps that restore the rules of a run: from the snapshot, unless one of ``followed`` does it."""
     others, lost = ([module for module in names if module not in {step.label for step in followed}]
-                    for names in (modules, maybe_lost))
+                    for names in (scope.changeable(scope.with_rules), maybe_lost))
     return [*(plan_steps(snapshot, others, KernelState(lock_timeout), lost) if others or lost else ()), *followed]
 
 
@@ -271,7 +273,7 @@ def _disarm(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log) -> No
         remove_guard_files(state_dir)
 
 
-def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
+def plan_previous(state_dir: StateDir, lock_timeout: int, takeover: bool = False) -> RollbackPlan:
     """Return what undoes the last confirmed run.
 
     Raises ``NetfilterError``, also if no run that changed the node was confirmed.
@@ -280,23 +282,35 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
     if previous is None:
         raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed "
                          f"({state_dir.file(*guard.PREVIOUS_SNAPSHOT)} does not exist)")
-    modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
-    followed = _followed_steps(state_dir, previous, modules)
-    kept, warnings = _left_to_follower(state_dir, previous, modules)
+    scope = _scope_of_previous(state_dir, takeover)
+    followed = _followed_steps(state_dir, previous, scope.followed())
+    kept, warnings = _left_to_follower(state_dir, previous, scope)
     old = {**previous.applied, **kept}
     old.update((step.label, step.configuration) for step in followed if step.label in previous.applied)
-    configurations = [old.get(module, Configuration(module, None)) for module in modules
+    configurations = [old.get(module, Configuration(module, None)) for module in scope.written
                       if last_applied.read(state_dir, APPLIED, module) != old.get(module)]
-    return RollbackPlan(_steps(previous, modules, followed, lock_timeout), _changed_records(previous, modules),
-                        _option_records(previous, modules), configurations, warnings=warnings)
+    steps, modules = _steps(previous, scope, followed, lock_timeout), scope.changeable(scope.written)
+    return RollbackPlan(steps, _changed_records(previous, modules), _option_records(previous, modules), configurations,
+                        scope.left_rules(), [*warnings, *(scope.overridden() if any(steps) else ())])
 
 
-def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT) -> None:
+def _scope_of_previous(state_dir: StateDir, takeover: bool) -> RollbackScope:
+    run, modules = history.writes_of_last_change(state_dir), guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
+    if only_stored := {*modules} - {*run.with_rules(modules)}:
+        # The rules of a later change stay, so the configuration that belongs to them must stay, too.
+        kept = only_stored.intersection(later_changes.read(state_dir).times)
+        modules = [module for module in modules if module not in kept]
+    return RollbackScope(state_dir, run, modules, takeover)
+
+
+def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT, takeover: bool = False) -> None:
     """Undo the last confirmed run. Raises ``NetfilterError`` if that fails. ``finish`` does the rest then."""
-    plan = plan_previous(state_dir, lock_timeout)
+    plan = plan_previous(state_dir, lock_timeout, takeover)
     if not guard.is_rolling_back(state_dir):
         state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
     restored = _restore(plan, log)
+    for sentence in plan.not_restored:
+        log(f"warning: {sentence}")
     restored += _describe_configurations(plan.configurations)
     with _recording(log):
         for configuration in plan.configurations:
@@ -341,9 +355,9 @@ def valid_configurations(state_dir: StateDir) -> list[Configuration]:
             if pending := last_applied.read(state_dir, PENDING, module):
                 configurations[module] = pending
     if guard.is_rolling_back(state_dir) and (previous := read_snapshot(state_dir, guard.PREVIOUS_SNAPSHOT)):
-        modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
-        kept, _warnings = _left_to_follower(state_dir, previous, modules)
-        for module in modules:
+        scope = _scope_of_previous(state_dir, takeover=False)
+        kept, _warnings = _left_to_follower(state_dir, previous, scope)
+        for module in scope.written:
             configurations[module] = kept.get(module) or previous.applied.get(module, Configuration(module, None))
     return [configurations[module] for module in MODULE_ORDER
             if module in configurations and configurations[module].params is not None]

@@ -66,6 +66,9 @@ class HostWrite:
     #: What identifies its change in a later run, see ``marks_of``.
     marks: list[str] = field(default_factory=list)
     stage: str = GuardStage.NONE
+    #: Its ``Reach``, and what the node has confirmed: the result ``wrote`` of ``commit_guard``.
+    reach: list[Any] = field(default_factory=list)
+    wrote: list[str] = field(default_factory=list)
     #: The result of ``describe_failure`` for the task that has failed, and that of the rollback after it.
     failure: dict[str, Any] = field(default_factory=dict)
     rollback: dict[str, Any] = field(default_factory=dict)

@@ -40,6 +40,7 @@ from ..look.host_record import HostRecord, ReviewStage
 from ..look.node_plan import NodePlan, check_node, plain
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_record, read_records
+from ..write.commands import Reach
 from ..write.earlier_runs import guard_problem, with_earlier_runs
 from .guarded import needs_guard
 from .plan import cluster_note, pin_problem, pins_of_role, remove_last_review
@@ -168,6 +169,8 @@ class HostReview:
                 if role.is_guarded and not self._is_check:
                     found = found._replace(sets_sysctls=record.sets_sysctls)
                     record.needs_guard = needs_guard(role, found)
+                    if record.needs_guard:
+                        record.write.reach = list(Reach.of(self._variables, task_of(self._action)))
         except (AnsibleError, *INPUT_ERRORS) as error:
             record.error = str(getattr(error, "message", error))
             raise

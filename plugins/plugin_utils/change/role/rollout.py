@@ -23,6 +23,7 @@ from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, read_records
 from ..write import runs
 from ..write.batches import ChangeKind
+from ..write.commands import Reach, rollback_commands
 from ..write.failure import failed_outcome
 from ..write.guarded import announce_run
 from ..write.running_batch import NEXT_CANARY, RunningBatch, batches_of, limits_of
@@ -106,8 +107,9 @@ def _run_of(store: ReviewStore, hosts: Sequence[str], guard_seconds: int) -> str
     run_id = next(reversed(store.role_runs), "")
     if not run_id or not {*hosts}.isdisjoint(store.role_runs[run_id]):
         run_id = runs.new_run_id()
-        announce_run(run_id, guard_seconds)
     store.role_runs.setdefault(run_id, []).extend(hosts)
+    announce_run(run_id, guard_seconds, rollback_commands(
+        run_id, {host: Reach(*HostRecord.read(host).write.reach) for host in store.role_runs[run_id]}))
     return run_id
 
 

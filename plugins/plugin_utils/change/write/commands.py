@@ -8,7 +8,8 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from ansible import constants as C
 from ansible import context
@@ -16,6 +17,8 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.utils.vars import load_extra_vars
 
 from ...common.runtime.awx import is_awx_job
+from ...common.variables.settings import Variables
+from ...common.variables.variable_origin import variables_of_play
 
 _OPTIONS = {"inventory": "-i", "remote_user": "--user", "private_key_file": "--private-key",
             "become_user": "--become-user", "vault_ids": "--vault-id", "vault_password_files": "--vault-password-file",
@@ -24,15 +27,49 @@ _FLAGS = {"ask_pass": "--ask-pass", "become_ask_pass": "--ask-become-pass", "ask
 #: The extra variables that are repeated. Others may be secrets.
 _VARIABLES = ("nodenet_hosts", "nodenet_dir", "node_state_dir", "ansible_user", "ansible_port", "ansible_become",
               "ansible_connection", "ansible_python_interpreter")
+_REMOTE_USER = "remote_user"
 
 
-def rollback_command(run_id: str, hosts: Sequence[str] = ()) -> str:
+class Reach(NamedTuple):
+    """What a later command needs to reach a host as the play of a role has. The inventory does not have it."""
+
+    #: Those of ``_VARIABLES`` that the play sets, and its keyword ``remote_user``.
+    variables: Mapping[str, Any] = {}
+    #: The number of hosts in the inventory. A command for all of them needs no limit.
+    inventory_size: int = 0
+
+    @classmethod
+    def of(cls, variables: Variables, task: Any) -> Reach:
+        """Return that of the host of a task."""
+        of_play = task.get_variable_manager().get_vars(play=task.get_play(), task=task)
+        names = {*variables_of_play(variables, task), *(name for name in of_play if name.startswith("ansible_"))}
+        values = {name: variables.get(name) for name in _VARIABLES if name in names and name not in variables.extra}
+        if task.remote_user and "ansible_user" not in values:
+            values[_REMOTE_USER] = task.remote_user
+        return cls(json.loads(json.dumps(values, default=str)), len(variables.raw["groups"]["all"]))
+
+
+def rollback_commands(run_id: str, reach_by_host: Mapping[str, Reach]) -> list[str]:
+    """Return the commands that undo a run on these hosts, and contact no others. There is usually one."""
+    groups: dict[str, list[str]] = {}
+    for host, reach in reach_by_host.items():
+        groups.setdefault(json.dumps(reach, sort_keys=True), []).append(host)
+    commands = []
+    for hosts in groups.values():
+        reach = reach_by_host[hosts[0]]
+        commands.append(rollback_command(run_id, () if len(hosts) == reach.inventory_size else hosts, reach.variables))
+    return commands
+
+
+def rollback_command(run_id: str, hosts: Sequence[str] = (), of_play: Mapping[str, Any] | None = None) -> str:
     """Return the command that undoes a run on these hosts, by default on those of the running playbook."""
-    limit = ",".join(hosts) or context.CLIARGS.get("subset")
+    limit = ",".join(sorted(hosts)) or context.CLIARGS.get("subset")
     if is_awx_job():
         with_limit = f", and the limit {limit}" if limit else ""
-        return f"start a job for metal.nodenet.rollback with the variable nodenet_rollback_run: {run_id}{with_limit}"
-    return shlex.join(["ansible-playbook", *_connection_options(), "metal.nodenet.rollback",
+        more = "".join(f", {name}: {value}" for name, value in (of_play or {}).items() if name != _REMOTE_USER)
+        return (f"start a job for metal.nodenet.rollback with the variable nodenet_rollback_run: {run_id}{more}"
+                f"{with_limit}")
+    return shlex.join(["ansible-playbook", *_connection_options(of_play or {}), "metal.nodenet.rollback",
                        "-e", f"nodenet_rollback_run={run_id}", *(["--limit", limit] if limit else [])])
 
 
@@ -41,12 +78,12 @@ def confirm_command(run_id: str, hosts: Sequence[str], state_dir: str) -> str:
     arguments = f"state=confirmed run_id={run_id} state_dir={shlex.quote(state_dir)}"
     if is_awx_job():
         return f"run the module metal.nodenet.commit_guard on {','.join(hosts)} with {arguments}"
-    return shlex.join(["ansible", *_connection_options(), ",".join(hosts), "--become", "-m",
+    return shlex.join(["ansible", *_connection_options({}), ",".join(hosts), "--become", "-m",
                        "metal.nodenet.commit_guard", "-a", arguments])
 
 
-def _connection_options() -> Iterator[str]:
-    given = context.CLIARGS
+def _connection_options(of_play: Mapping[str, Any]) -> Iterator[str]:
+    given = {**context.CLIARGS, **of_play}
     for name, option in _OPTIONS.items():
         values = given.get(name) or []
         for value in [values] if isinstance(values, str) else values:
@@ -58,7 +95,7 @@ def _connection_options() -> Iterator[str]:
     for text in given.get("extra_vars", ()):
         if text.startswith("@"):
             yield from ("-e", text)
-    for name, value in load_extra_vars(DataLoader()).items():
+    for name, value in {**of_play, **load_extra_vars(DataLoader())}.items():
         if name in _VARIABLES and isinstance(value, (str, int, list)):
             is_word = isinstance(value, str) and re.fullmatch(r"[\w./,:-]+", value)
             yield from ("-e", f"{name}={value}" if is_word else json.dumps({name: value}))

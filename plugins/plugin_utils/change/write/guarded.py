@@ -9,12 +9,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.utils.display import Display
 
+from ....module_utils.agent.commit_confirm.writes import RULES
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.commands.prepare_node import MISSING
@@ -39,7 +40,6 @@ from ..records.host_changes import HostChanges
 from . import runs
 from .armed_guards import noting_guard, user_and_host
 from .batches import ChangeKind
-from .commands import rollback_command
 from .earlier_runs import marks_of
 from .failure import describe_failure
 from .running_batch import LEAST_SECONDS, RunningBatch
@@ -52,10 +52,10 @@ _TITLES = {BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet"}
 _Results = dict[str, dict[str, Any]]
 
 
-def announce_run(run_id: str, seconds: int) -> None:
+def announce_run(run_id: str, seconds: int, commands: Sequence[str]) -> None:
     """Print how to undo a run. A controller that is killed cannot say this later."""
-    show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
-         f"{seconds} seconds after its change began. To undo the whole run:\n  {rollback_command(run_id)}")
+    show("\n  ".join([f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
+                      f"{seconds} seconds after its change began. To undo the whole run:", *commands]))
 
 
 def install_packages(modules: NodeModules) -> dict[str, Any]:
@@ -231,7 +231,7 @@ def confirm_write(modules: NodeModules) -> dict[str, Any]:
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     if GUARD in results and not results[GUARD].get("failed"):
-        record.write.stage = GuardStage.CONFIRMED
+        record.write.stage, record.write.wrote = GuardStage.CONFIRMED, results[GUARD].get("wrote", [RULES])
     elif not failure.get("unreachable_node"):
         failure["msg"] = f"{task.name}: {failure['msg'].removeprefix(f'{GUARD}: ')}"
     record.forget_results()

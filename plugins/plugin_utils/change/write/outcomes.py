@@ -61,7 +61,7 @@ class Outcomes:
     def host_ended(self, host: str, outcome: Outcome) -> None:
         """Record the end of a host. Its outcome tells only about rules, so other changes are added."""
         if outcome.result == UNCHANGED and host in self._changed:
-            outcome = WITHOUT_RULES
+            outcome = Outcome(CHANGED, "; ".join(filter(None, [WITHOUT_RULES.details, outcome.details])))
         self._outcomes[host] = outcome
         self._open.discard(host)
 

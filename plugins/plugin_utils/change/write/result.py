@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.agent.commit_confirm.guard import format_time
+from ....module_utils.agent.commit_confirm.writes import has_undo
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import WRITE_RESULT
 from ...common.files import write_private
@@ -25,7 +26,7 @@ from ...common.runtime.task_result import masked
 from ..look.host_record import GuardStage, HostRecord
 from ..records.statistics import write_statistics
 from . import outcomes
-from .commands import rollback_command
+from .commands import Reach, rollback_command, rollback_commands
 from .earlier_runs import note_outcomes
 from .outcomes import Outcomes
 from .trials.batch import take_senders
@@ -95,10 +96,16 @@ class WriteResult:
             yield ("Correct the cause, review the change again, and write it. If a connection is meant to end, edit "
                    "node_expect or the probe first.")
         for run_id, hosts in reversed(self._confirmed().items()):
-            if self._is_complete:
-                yield f"To undo this run: {rollback_command(run_id)}"
-            else:
-                yield f"To take {compact_hosts(hosts)} back{', too' if is_undone else ''}: {rollback_command(run_id)}"
+            writes = {host: self._writes[host] for host in hosts}
+            reach = {host: Reach(*write.reach) for host, write in writes.items()
+                     if write.run_id != run_id or has_undo(write.wrote)}
+            if not reach:
+                continue
+            is_of_apply = not any(write.reach for write in writes.values())
+            commands = [rollback_command(run_id)] if is_of_apply else rollback_commands(run_id, reach)
+            purpose = "undo this run" if self._is_complete else (
+                f"take {compact_hosts(list(reach))} back{', too' if is_undone else ''}")
+            yield from (f"To {purpose}: {command}" for command in commands)
 
     def _save(self, tried: Sequence[str], trials: Sequence[Mapping[str, Any]], advice: Sequence[str]) -> str:
         """Write the files, and return the path of the Markdown."""

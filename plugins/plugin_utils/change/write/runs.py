@@ -26,6 +26,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BACK, format_time
 from ....module_utils.agent.commit_confirm.history import ARMED
+from ....module_utils.agent.commit_confirm.writes import OBJECTS, SYSCTLS, has_undo
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import FAILED_ATTEMPTS, LAST_RUN
 from ...common.files import write_private
@@ -245,9 +246,11 @@ class FleetRuns:
         ``unread``: hosts that could not be read. ``elsewhere``: a run on a host that ``--limit`` leaves out.
         """
         # The order on a node is certain. Times decide only between runs that no node has seen both of.
-        followed = {run["run_id"] for runs in self._runs.values() for run in runs
-                    if run["run_id"] != runs[-1]["run_id"]}
-        newest = max(self._times.keys() - followed or self._times, key=self._times.__getitem__, default="")
+        # A run that has only stored newer objects does not hide the last change.
+        by_host = [[run["run_id"] for run in runs if _kept_writes(run) != [OBJECTS]] for runs in self._runs.values()]
+        candidates = self._times.keys() & {run_id for ids in by_host for run_id in ids} or self._times.keys()
+        followed = {run_id for ids in by_host for run_id in ids if run_id != ids[-1]}
+        newest = max(candidates - followed or candidates, key=self._times.__getitem__, default="")
         known = f" The newest run on the other nodes is {self.describe(newest)}." if newest else ""
         if unread:
             raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
@@ -287,6 +290,8 @@ class FleetRuns:
                 choices[host] = Choice(False, "", self._describe_kept(runs))
             elif run["outcome"] == ROLLED_BACK:
                 choices[host] = Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
+            elif _kept_writes(run):
+                choices[host] = Choice(False, "", self._describe_kept_writes(run))
             elif run is current:
                 choices[host] = Choice(True, run["run_id"], self._describe_undone(host, run))
             elif current and run["has_snapshot"]:
@@ -298,6 +303,28 @@ class FleetRuns:
             raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
                                  "nodes, leave these out with --limit.")
         return choices
+
+    def has(self, run_id: str) -> bool:
+        """Return whether a node knows a run."""
+        return run_id in self._times
+
+    def last_change(self) -> str:
+        """Return the id of the newest run that some node can still undo; empty if there is none."""
+        undoable = [run["run_id"] for run in map(self._current, self._runs)
+                    if run and run["run_id"] and run["outcome"] != ROLLED_BACK]
+        return max(undoable, key=self._times.__getitem__, default="")
+
+    def passed_over(self, choices: Mapping[str, Choice]) -> list[str]:
+        """Return a line about the newest run without an undo that has followed a run which these choices undo."""
+        undone = [self._times[choice.run_id] for choice in choices.values() if choice.undo and choice.run_id]
+        later = [run for runs in self._runs.values() for run in runs
+                 if _kept_writes(run) and undone and self._times[run["run_id"]] > max(undone)]
+        later.sort(key=lambda run: self._times[run["run_id"]])
+        return [f"The later {self._describe_kept_writes(run)}." for run in later[-1:]]
+
+    def _describe_kept_writes(self, run: Run) -> str:
+        what = "set sysctls, which a rollback keeps" if SYSCTLS in run["wrote"] else "stored newer objects"
+        return f"{self.describe(run['run_id'])} has only {what}"
 
     def keep_all(self) -> dict[str, Choice]:
         """Return the choices that change no node."""
@@ -351,10 +378,16 @@ class FleetRuns:
         return text
 
     def _describe_kept(self, runs: list[Run]) -> str:
-        kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK), None)
+        kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK and not _kept_writes(run)), None)
         if kept is None:
             return "has no run to undo"
         return f"{'is guarded by' if kept['outcome'] == ARMED else 'keeps'} {self.describe(kept['run_id'])}"
+
+
+def _kept_writes(run: Run) -> list[str]:
+    """Return what a confirmed run has written, if none of that can be undone. Otherwise return nothing."""
+    wrote = run.get("wrote") or []
+    return list(wrote) if run["outcome"] == CONFIRMATION and not (run["has_snapshot"] or has_undo(wrote)) else []
 
 
 def _time_in(run_id: str) -> float:

@@ -65,7 +65,7 @@ _SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
 _INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks", "cluster_read_at",
-             "expect_followed", "keep_reachable", "cluster_versions", "named_pods", "pod_addresses")
+             "expect_followed", "keep_reachable", "cluster_versions", "named_pods", "pod_addresses", "leave_to_owner")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
@@ -228,7 +228,7 @@ def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Varia
         options.values.update(_with_a_value({"cluster_read_at": snapshot.get("read_at")}))
     _add_blanks(options, [*blanks, *_blanks_of_task(module, of_defaults)])
     if variables.get("fleet_removes"):
-        options.values["remember"] = was_stored
+        options.values.update(remember=was_stored, leave_to_owner=True)
     if is_node:
         _warn_about_state_dirs(module, variables)
     if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):

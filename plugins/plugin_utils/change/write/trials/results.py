@@ -70,7 +70,7 @@ def why_not_writable(senders: Sequence[SenderTrials]) -> str:
 
 def why_not_confirmed(senders: Sequence[SenderTrials]) -> str:
     """Return why the batch must be undone; empty if it may be confirmed."""
-    broken = [f"{_title(sender, trial)} worked before the write, and {_failure(trial.after)} after it"
+    broken = [f"{title_of(sender, trial)} worked before the write, and {failure_text(trial.after)} after it"
               for sender, trial in _trials(senders) if trial.after and trial.is_broken]
     if broken:
         return first_of(broken, "; ")
@@ -101,7 +101,7 @@ def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
         return ""
     failing = [(sender, trial) for sender, trial in broken if trial.again and trial.is_worse(trial.again)]
     # The new node of a floating IP may never have reached it through the old one.
-    if titles := [_title(sender, trial) for sender, trial in failing if not trial.target.is_at_new_node]:
+    if titles := [title_of(sender, trial) for sender, trial in failing if not trial.target.is_at_new_node]:
         return f"After the rollback, {first_of(titles)} still fails, so this run may not be the cause"
     if failing or any(not trial.again or trial.again.gap for _sender, trial in broken):
         return "Whether the rollback has helped is unknown"
@@ -164,17 +164,17 @@ class _EntrySummary:
         after = trial.after or Tally(gap=trial.before.gap or "the run has stopped")
         if sender.kind == SenderKind.WITNESS and not (trial.has_worked and (trial.after or sender.error)):
             return
-        title = _title(sender, trial)
+        title = title_of(sender, trial)
         if after.gap:
             self.gaps[after.gap].add(sender.name)
         elif trial.is_broken:
             self.states.add(TriedState.BROKEN)
         elif trial.fails(after) and trial.target.is_moving:
-            self.unrouted[title] = f"{title} {_failure(after)}"
+            self.unrouted[title] = f"{title} {failure_text(after)}"
         elif trial.fails(after):
             self.states.add(TriedState.FAILS)
             earlier = f"is unknown before it: {trial.before.gap}" if trial.before.gap else "failed before it, too"
-            self.failures.append(f"{title} {_failure(after)} after the write, and {earlier}")
+            self.failures.append(f"{title} {failure_text(after)} after the write, and {earlier}")
         else:
             self.unrouted.pop(title, None)
             self._add_working(sender, trial.target)
@@ -254,7 +254,7 @@ def _about_handshakes(senders: Sequence[SenderTrials]) -> Iterator[str]:
 def trial_data(senders: Sequence[SenderTrials]) -> list[dict[str, Any]]:
     """Return each trial for the saved result. A phase that has not run is None."""
     return [{"expectation": trial.entry, "sender": sender.name, "role": sender.kind.value,
-             "connection": _title(sender, trial), "broken": trial.is_broken,
+             "connection": title_of(sender, trial), "broken": trial.is_broken,
              **{phase.value: _tally_data(getattr(trial, phase.value)) for phase in TrialPhase}}
             for sender, trial in _trials(senders)]
 
@@ -282,7 +282,8 @@ def _trials(senders: Sequence[SenderTrials]) -> Iterator[tuple[SenderTrials, Exp
     return ((sender, trial) for sender in senders for trial in sender.order.trials)
 
 
-def _title(sender: SenderTrials, trial: ExpectedTrial) -> str:
+def title_of(sender: SenderTrials, trial: ExpectedTrial) -> str:
+    """Return the client and the target of a trial."""
     client = f"its new node {sender.name}" if trial.target.is_at_new_node else sender.name
     if trial.namespace:
         client = f"{sender.pod_names.get(trial.source, f'the pod {trial.source}')} on {sender.name}"
@@ -292,5 +293,6 @@ def _title(sender: SenderTrials, trial: ExpectedTrial) -> str:
     return f"{client} to {name and f'{name} at '}{trial.target.connection('').target}{protocol}"
 
 
-def _failure(tally: Tally) -> str:
+def failure_text(tally: Tally) -> str:
+    """Return what the failed connections did, and how many they were."""
     return f"{tally.error} in {tally.failed} of {tally.failed + tally.worked} tries" if tally.worked else tally.error

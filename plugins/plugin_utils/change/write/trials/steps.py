@@ -63,17 +63,18 @@ def try_before(modules: NodeModules, window: Window, record: HostChanges, second
     order = TrialSet(seconds, pools=_pools(record), pod_networks=valid_networks(value_at(detect_local, "cidrs")),
                      accepted=notes.accepted_breaks, moving=list(notes.moves), released=notes.released,
                      arriving=[address for address in notes.moves if address in held], unmet=notes.unmet,
-                     login_ports=_login_ports(modules), unchanged=unchanged_entries(paths),
+                     login_ports=login_ports(modules), unchanged=unchanged_entries(paths),
                      with_new_source=entries_with_new_source(paths))
     sender = SenderTrials(SenderKind.WRITER, str(modules.host), order,
                           request=plain(modules.expectation_request(sent) or {}),
                           is_only_probe=window.is_strict and not (window.probes or window.probe_tasks))
-    sender = _run_phase(modules.action, modules.variables, sender, TrialPhase.BEFORE)
+    sender = run_phase(modules.action, modules.variables, sender, TrialPhase.BEFORE)
     sender.save()
     return sender.error
 
 
-def _login_ports(modules: NodeModules) -> list[int]:
+def login_ports(modules: NodeModules) -> list[int]:
+    """Return the ports on which Ansible reaches the hosts of the play."""
     if not modules.traces_paths:
         return []
     own = server_of(modules.action, modules.variables)
@@ -98,12 +99,16 @@ def choose_senders(action: Any, variables: Variables) -> list[str]:
     others = _other_hosts(action, variables, hosts) if arriving_entries(orders) else []
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
                for host, order in orders_of_witnesses(orders, others).items()]
-    controller = SenderTrials(SenderKind.CONTROLLER, "", order_of_controller(orders))
-    if server_of(action, variables) is None:
-        controller = controller._replace(error="it runs on the node itself")
+    controller = controller_for(action, variables, orders)
     for sender in (*senders, controller):
         sender.save()
     return [sender.host for sender in (controller, *senders) if sender.order.entries and not sender.error]
+
+
+def controller_for(action: Any, variables: Variables, orders: Sequence[TrialSet]) -> SenderTrials:
+    """Return the controller with its part of the orders of some nodes."""
+    error = "it runs on the node itself" if server_of(action, variables) is None else ""
+    return SenderTrials(SenderKind.CONTROLLER, "", order_of_controller(orders), error=error)
 
 
 def _other_hosts(action: Any, variables: Variables, writers: Collection[str]) -> list[OtherHost]:
@@ -150,7 +155,7 @@ def try_connections(action: Any, variables: Variables, host: str, phase: str) ->
         return ""
     if phase == TrialPhase.AFTER and sender.order.arriving:
         sender = with_earlier_results(sender, all_senders())
-    sender = _run_phase(action, variables, sender, phase)
+    sender = run_phase(action, variables, sender, phase)
     sender.save()
     return sender.error
 
@@ -163,7 +168,8 @@ def _is_lost() -> bool:
     return bool(failed_writers(senders)) or is_certain
 
 
-def _run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: str) -> SenderTrials:
+def run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: str) -> SenderTrials:
+    """Return a sender with the results of a phase, or with the error of its node."""
     is_first = phase == TrialPhase.BEFORE
     if sender.kind == SenderKind.CONTROLLER:
         order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase, _no_pods)

@@ -1,0 +1,78 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides which rules a rollback restores: those that its run has written, unless another program owns them now."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ...netfilter.kernel.programs import describe
+from ...node_state.from_kernel import KernelState
+from ...reconcile.owner import SERVICE_MODULE, Owner, OwnerKind, owner_of, running_owners
+from ...state_dir import StateDir
+from ..last_applied import MODULE_ORDER
+from .writes import RunWrites, identities
+
+
+def _processes() -> KernelState:
+    """Return a state in which k3s counts only while its kube-proxy runs. A rollback cannot wait for it to start."""
+    return KernelState(read_only=True)
+
+
+def programs_by_module() -> dict[str, list[str]]:
+    """Return the value of ``RunWrites.programs`` for a guard that is armed now."""
+    node = _processes()
+    return {module: identities(running_owners(node, module == SERVICE_MODULE)) for module in MODULE_ORDER}
+
+
+class RollbackScope:
+    """The modules that the rollback of one run concerns."""
+
+    def __init__(self, state_dir: StateDir, run: RunWrites, written: Sequence[str], takeover: bool) -> None:
+        """``written``: the modules in the run's ``written.json``. ``takeover``: the option of the rollback."""
+        node, self._run = _processes(), run
+        #: The modules that have written anything, and those that have written rules.
+        self.written, self.with_rules = written, run.with_rules(written)
+        self.owners: dict[str, Owner] = {}
+        for module in MODULE_ORDER:
+            # The takeover of the run covers its way back, but no process that has started since.
+            has_taken_over = module in run.takeovers and run.has_seen(
+                module, running_owners(node, module == SERVICE_MODULE))
+            self.owners[module] = owner_of(module, node, state_dir, takeover or has_taken_over)
+
+    def changeable(self, modules: Sequence[str] = MODULE_ORDER) -> list[str]:
+        """Return those of some modules whose rules no running program owns."""
+        return [module for module in modules if not self.owners[module].is_program]
+
+    def followed(self) -> list[str]:
+        """Return the modules of the run whose rules the follower may have written since, with the run's options."""
+        return [module for module in self.written if self.owners[module].kind == OwnerKind.FOLLOWER]
+
+    def lost_by_reboot(self) -> list[str]:
+        """Return the modules whose rules nobody else brings back after a reboot."""
+        programs = self._run.programs or {}
+        return [module for module in self.changeable() if not programs.get(module) or module in self._run.takeovers]
+
+    def has_new_program(self) -> bool:
+        """Return whether kube-proxy or Felix is known to have started since the guard was armed."""
+        return self._run.programs is not None and any(
+            owner.is_program and not self._run.has_seen(module, owner.programs)
+            for module, owner in self.owners.items())
+
+    def left_rules(self) -> list[str]:
+        """Return a sentence without its full stop for each program that keeps the rules of modules of the run."""
+        return [owner.describe(modules) for owner, modules in self._by_program(self.written) if owner.is_program]
+
+    def overridden(self) -> list[str]:
+        """Return such a sentence for each running program whose rules ``takeover`` restores."""
+        return [f"{describe(owner.programs)}. The rollback replaces rules of that program with old ones, which can "
+                "stay until it writes all its rules again. Restart it after the rollback"
+                for owner, _modules in self._by_program(self.changeable(self.with_rules))]
+
+    def _by_program(self, modules: Sequence[str]) -> Iterator[tuple[Owner, list[str]]]:
+        groups: dict[tuple[str, bool], list[str]] = {}
+        for module in modules:
+            if (owner := self.owners[module]).programs:
+                groups.setdefault((describe(owner.programs), owner.is_program), []).append(module)
+        return ((self.owners[group[0]], group) for group in groups.values())

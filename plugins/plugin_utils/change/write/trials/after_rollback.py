@@ -1,0 +1,123 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Tries the expected connections once after the playbook rollback has restored all nodes.
+
+The old rules have the endpoints of their time, whose pods may be gone. Nothing here fails a task.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
+
+from .....module_utils.cluster.lenient import value_at
+from .....module_utils.expectations.layout import valid_networks
+from .....module_utils.expectations.trials.records import TrialPhase, TrialSet
+from ....common.node.rule_request import RuleRequests
+from ....common.report.host_ranges import compact_hosts
+from ....common.report.results import UNREACHABLE
+from ....common.report.values import first_of
+from ....common.runtime.private_names import remove_sent_files
+from ....common.step import INPUT_ERRORS
+from ....common.variables.resolver import resolve
+from ....common.variables.settings import KUBE_PROXY, Variables
+from ...look.exported_pods import pool_networks_in
+from ...look.modules import NodeModules
+from ...look.node_plan import plain
+from ...pin.window_settings import TRIES
+from ...report.entries import counted_as
+from ..running_batch import LEAST_SECONDS
+from .batch import SenderKind, SenderTrials, take_senders
+from .results import failure_text, title_of
+from .steps import controller_for, login_ports, run_phase
+
+_ADVICE = ("The old rules have the endpoints of their time, whose pods may be gone. Restore the old variables, export "
+           "the cluster again, then review and write that. If a connection still fails, metal.nodenet.explain finds "
+           "the cause.")
+
+
+def try_on_node(action: Any, variables: Variables) -> bool:
+    """Open the connections of a host. Return False if its variables do not ask for that."""
+    sender = SenderTrials(SenderKind.WRITER, str(variables.raw["inventory_hostname"]), TrialSet(2 * LEAST_SECONDS))
+    try:
+        if not resolve(variables, TRIES):
+            return False
+        sender = run_phase(action, variables, _with_request(sender, NodeModules(action, variables)), TrialPhase.BEFORE)
+    except AnsibleConnectionFailure as error:
+        sender = sender._replace(error=f"{UNREACHABLE}: {plain(error.message)}")
+    except (AnsibleError, *INPUT_ERRORS) as error:
+        sender = sender._replace(error=plain(str(getattr(error, "message", error))))
+    finally:
+        remove_sent_files(action)
+    sender.save()
+    return True
+
+
+def _with_request(sender: SenderTrials, modules: NodeModules) -> SenderTrials:
+    """Send the cluster file, and return the sender with what its node needs to find targets and clients."""
+    if not modules.expectations:
+        return sender
+    requests = RuleRequests(modules.action, modules.variables.raw)
+    options = {name: modules.options(name) for name in modules.names()}
+    sent = {name: requests.request(of_module).arguments for name, of_module in options.items()
+            if of_module.values.get("cluster") or of_module.values.get("services")}
+    if not sent:
+        # The playbook apply has read the cluster itself. The node has stored those objects.
+        sent = {KUBE_PROXY: {"state": "gathered", "state_dir": modules.variables.read("node_state_dir")}}
+    values = {name: of_module.values for name, of_module in options.items()}
+    order = sender.order._replace(
+        pools=sorted(pool_networks_in(value_at(values, "calico_masq", "pools"))), login_ports=login_ports(modules),
+        pod_networks=valid_networks(value_at(values, KUBE_PROXY, "detect_local", "cidrs")))
+    return sender._replace(order=order, request=plain(modules.expectation_request(sent) or {}))
+
+
+def finish_trials(action: Any, variables: Variables) -> list[str]:
+    """Open the connections of the controller, and return the lines about all connections."""
+    senders = take_senders()
+    if not senders:
+        return []
+    controller = controller_for(action, variables, [sender.order for sender in senders])
+    if controller.order.entries:
+        senders.append(controller if controller.error else run_phase(action, variables, controller, TrialPhase.BEFORE))
+    return list(describe_trials(senders))
+
+
+def describe_trials(senders: Sequence[SenderTrials]) -> Iterator[str]:
+    """Yield the count of the expectations, those that fail or were not tried, and what to do."""
+    failures: dict[str, list[str]] = defaultdict(list)
+    gaps: dict[str, list[str]] = defaultdict(list)
+    working = set()
+    for sender in senders:
+        for entry in sender.order.entries:
+            gaps[entry.expectation.text] += entry.gaps
+        for trial in sender.order.trials:
+            if trial.fails(trial.before):
+                failures[trial.entry].append(f"{title_of(sender, trial)} {failure_text(trial.before)}")
+            elif trial.has_worked:
+                working.add(trial.entry)
+            else:
+                gaps[trial.entry].append(trial.before.gap)
+    working.difference_update(failures)
+    untried = [text for text in gaps if text not in working and text not in failures]
+    if gaps:
+        yield (f"After the rollback, {counted_as(len(gaps), 'expectation', 'expectations')}: {len(working)} working, "
+               f"{len(failures)} failing, {len(untried)} not tried")
+    yield from (f"  fails: {text}: {first_of(of_entry, '; ')}" for text, of_entry in failures.items())
+    yield from (f"  not tried: {text}: {next(filter(None, gaps[text]), 'no host of this rollback has a client for it')}"
+                for text in untried)
+    yield from _errors(senders)
+    if failures:
+        yield _ADVICE
+
+
+def _errors(senders: Sequence[SenderTrials]) -> Iterator[str]:
+    names_by_error = defaultdict(list)
+    for sender in senders:
+        if sender.error:
+            names_by_error[sender.error].append(sender.name)
+    for error, names in names_by_error.items():
+        yield f"Whether the connections of {compact_hosts(names)} work after the rollback is unknown: {error}"

@@ -1,0 +1,144 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Each way to the kernel against each owner: the rules of a running kube-proxy or Felix stay as that has them."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, kube_nat_chains
+from support.drivers.calico import MASQ, everything
+from support.fakes.programs import running
+from support.harness.follower import followed_cluster, follower
+from support.samples.builders import endpoint_slice, service
+from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
+
+#: The module of each program, its option for the dataplane, and three states. The program itself writes the last one.
+PROGRAMS = {"kube-proxy": (kube_nat_chains, "mode", OLD, NEW, {**OLD, "endpoint_slices": [endpoint_slice("10.244.3.3")]}),
+            "calico-node": (calico_masq, "dataplane", MASQ, OTHER_MASQ,
+                            {"pools": [{"cidr": "10.251.0.0/16", "masquerade": True}]})}
+
+
+def all_rules(node):
+    return everything(node), node.exec("nft", "--stateless", "list", "ruleset")
+
+
+def write_as_program(agent, module, **options):
+    result = agent.node.module(module=module, takeover=True, state_dir=str(agent.folder.parent / "other"), **options)
+    assert result["changed"], result
+
+
+def by_module(agent, module, options):
+    result = agent.node.module(module=module, guard="run-1", **agent.options, **options)
+    assert result["failed"]
+    return result["msg"]
+
+
+def by_failed_batch(agent, *_run):
+    return str(agent.guard("rolled_back", "run-1")["not_restored"])
+
+
+def by_expired_guard(agent, *_run):
+    armed = agent.state.read_json("guard", "armed.json")
+    agent.state.write_json({**armed, "deadline": armed["since"]}, "guard", "armed.json")
+    return agent.ok("roll-back", "--run", "run-1", "--wait")
+
+
+def by_rollback(agent, *_run):
+    agent.guard("confirmed", "run-1")
+    result = agent.guard("rolled_back", "run-1", undo_confirmed=True)
+    assert agent.status()["applied"] == []
+    return str(result["not_restored"])
+
+
+def by_rollback_without_id(agent, *_run):
+    agent.guard("confirmed", "run-1")
+    return str(agent.guard("rolled_back")["not_restored"])
+
+
+def by_removal(agent, module, _options):
+    agent.guard("confirmed", "run-1")
+    for check in (True, False):
+        result = agent.node.module(module=module, state="absent", leave_to_owner=True, check=check, **agent.options)
+        assert result["left_to"] and not result["diff"] and "traffic" not in result
+    assert agent.status()["applied"] == []
+    return str(result["warnings"])
+
+
+def by_healing(agent, *_run):
+    agent.guard("confirmed", "run-1")
+    agent.ok("heal")
+    return agent.ok("restore")
+
+
+WAYS = [by_rollback, by_rollback_without_id, by_failed_batch, by_expired_guard, by_removal, by_healing, by_module]
+
+
+@pytest.mark.sampled(every=19)
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("has_started_since", [False, True])
+@pytest.mark.parametrize("dataplane", ["nftables", "iptables"])
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_no_way_changes_the_rules_of_a_running_program(nft_agent, tmp_path, program, dataplane, has_started_since, way):
+    agent, (module, option, *states) = nft_agent, PROGRAMS[program]
+    old, new, newest = ({**state, option: dataplane} for state in states)
+    write_as_program(agent, module, **old)
+    with ExitStack() as stack:
+        if not has_started_since:
+            stack.enter_context(running(program, agent.node, tmp_path))
+        agent.armed()
+        agent.kill_timer()
+        # Beside the program, a run can only store the options of its rules.
+        run(agent, module, **(new if has_started_since else old))
+        if has_started_since:
+            stack.enter_context(running(program, agent.node, tmp_path))
+        write_as_program(agent, module, **newest)
+        before = all_rules(agent.node)
+        assert f"{program} is running on this node" in way(agent, module, new)
+        assert all_rules(agent.node) == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_started_since", [False, True])
+@pytest.mark.parametrize("mode", ["nftables", "iptables"])
+def test_the_follower_changes_no_rules_of_kube_proxy(nft_agent, tmp_path, mode, has_started_since):
+    agent, objects = nft_agent, [service(), endpoint_slice("10.244.1.5")]
+    with ExitStack() as stack:
+        api = stack.enter_context(followed_cluster(agent, objects))
+        run(agent, cluster=str(tmp_path / "cluster.json"), remote_src=True, node_name="node-1", mode=mode, guard=None)
+        if not has_started_since:
+            stack.enter_context(running("kube-proxy", agent.node, tmp_path))
+        program = stack.enter_context(follower(agent))
+        if has_started_since:
+            program.wait_for_update()
+            stack.enter_context(running("kube-proxy", agent.node, tmp_path))
+        write_as_program(agent, kube_nat_chains, **NEW, mode=mode)
+        before = all_rules(agent.node)
+        api.put(endpoint_slice("10.244.1.6"))
+        program.wait_for_log("kube_nat_chains: NOT updated: kube-proxy is running")
+        assert all_rules(agent.node) == before
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize(("has_restarted", "takeover", "is_restored"), [
+    (False, False, True), (True, False, False), (True, True, True)])
+def test_the_takeover_of_a_run_covers_its_rollback_beside_the_same_process(nft_agent, tmp_path, has_restarted, takeover,
+                                                                           is_restored):
+    agent = nft_agent
+    run(agent, calico_masq, **MASQ, guard=None)
+    old = all_rules(agent.node)[0]
+    with ExitStack() as stack:
+        stack.enter_context(running("calico-node", agent.node, tmp_path))
+        agent.armed()
+        run(agent, calico_masq, **OTHER_MASQ, takeover=True)
+        agent.guard("confirmed", "run-1")
+        new = all_rules(agent.node)[0]
+        if has_restarted:
+            stack.close()
+            stack.enter_context(running("calico-node", agent.node, tmp_path))
+        result = agent.guard("rolled_back", "run-1", undo_confirmed=True, takeover=takeover)
+    assert all_rules(agent.node)[0] == (old if is_restored else new)
+    assert ("Restart it after the rollback" in str(result["warnings"])) == is_restored

@@ -1,0 +1,86 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The undo that a result offers works as typed, and rollback looks at what it has done."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from contextlib import ExitStack
+
+import pytest
+from support.fakes.programs import running
+from support.networks.path_network import FAR
+from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite
+
+DB = {"from": "pods", "to": "shop/db"}
+ONLY_NODE1 = ("--limit", "node1")
+
+
+@pytest.fixture
+def site(tmp_path):
+    with ExitStack() as stack:
+        yield TriedSite(stack, tmp_path)
+
+
+def run_printed(site, text):
+    """Run the last command that a text has for rollback."""
+    words = shlex.split(re.findall(r"ansible-playbook .*metal\.nodenet\.rollback.*", text)[-1])
+    return site.fleet.run("metal.nodenet.rollback", *(word for word in words[3:] if word != "metal.nodenet.rollback"),
+                          namespace=site.hosts["router"].name)
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_the_undo_reaches_only_the_hosts_of_the_run_and_names_the_connections_that_fail(site):
+    site.services["db"].endpoints = [DEAD[4], FAR[6]]
+    site.write_unprotected()
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB, {"from": "outside", "to": f"node1:{NODE_PORT}"}, {"from": "pods", "to": "outside"}])
+    inventory = site.fleet.read("inventory.yml")
+    inventory["nodes"]["vars"].pop("node_state_dir")
+    inventory["storage"] = {"hosts": {"nas1": {"ansible_connection": "metal.nodenet.netns",
+                                               "ansible_netns_name": "missing"}}}
+    site.fleet.write("inventory.yml", inventory)
+    written = site.run("role", play={"hosts": "node1", "vars": {"node_state_dir": str(site.fleet.state_dir("node1"))}})
+    undone = run_printed(site, written.ok().stdout).ok()
+    assert site.fleet.saves() == before
+    assert "nas1" not in undone.text
+    assert "After the rollback, 3 expectations: 1 working, 1 failing, 1 not tried" in undone.flat
+    assert "fails: pods to shop/db: shop/pod1 on node1 to shop/db at 10.96.0.11:5432 was refused" in undone.flat
+    assert "export the cluster again" in undone.flat
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
+def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tmp_path, way):
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB], node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
+             prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+             prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    site.run(way, *ONLY_NODE1).ok()
+    after = site.fleet.saves()
+    site.hosts["node1"].exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
+    repair = site.run(way, *ONLY_NODE1).ok()
+    assert not site.fleet.read("reports/result.json")["advice"]
+    assert "has only set sysctls" in run_printed(site, repair.stdout).ok().flat
+    plain = site.run("rollback", *ONLY_NODE1).ok()
+    assert site.fleet.saves() == after
+    assert "1 expectation: 1 working" in run_printed(site, plain.stdout).ok().flat
+    assert site.fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_remove_beside_kube_proxy_takes_only_the_files(site, tmp_path):
+    site.set([DB], node_refuse=["losses"], prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+             prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    before = site.fleet.saves()
+    with running("kube-proxy", site.hosts["node1"], tmp_path):
+        removal = site.run("remove", *ONLY_NODE1).ok()
+    assert "changed node1 the rules of kube_nat_chains are left to kube-proxy" in removal.flat
+    assert "LOSS" not in removal.text
+    assert site.fleet.saves() == before
+    assert not site.fleet.state_dir("node1").exists()
