@@ -151,7 +151,6 @@ options:
       - Internal. With O(state=absent), leave the rules to a running kube-proxy or Felix instead of failing.
       - The collection's roles and playbooks set this option. Do not set it in a task.
     type: bool
-    version_added: 0.12.0
   keep_reachable:
     description:
       - Internal. The C(host) and C(port) on which Ansible reaches the node. Rules that take them over are not written.

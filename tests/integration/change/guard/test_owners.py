@@ -16,7 +16,8 @@ from support.samples.builders import endpoint_slice, service
 from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
 
 #: The module of each program, its option for the dataplane, and three states. The program itself writes the last one.
-PROGRAMS = {"kube-proxy": (kube_nat_chains, "mode", OLD, NEW, {**OLD, "endpoint_slices": [endpoint_slice("10.244.3.3")]}),
+PROGRAMS = {"kube-proxy": (kube_nat_chains, "mode", OLD, NEW,
+                           {**OLD, "endpoint_slices": [endpoint_slice("10.244.3.3")]}),
             "calico-node": (calico_masq, "dataplane", MASQ, OTHER_MASQ,
                             {"pools": [{"cidr": "10.251.0.0/16", "masquerade": True}]})}
 
