@@ -15,4 +15,3 @@ bugfixes:
   - Change windows - A run that only sets sysctls offers no undo, and a ``rollback`` without an id does not pass over it.
   - Change windows - The printed undo command of the role contacts only the hosts that the run has written. It repeats
     the state directory and the login if the play sets them.
-  - Roles (persistence) - Healing leaves the rules of a running kube-proxy or Felix to it, instead of failing.

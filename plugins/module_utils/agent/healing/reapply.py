@@ -13,11 +13,10 @@ from typing import Any
 from ...finding import text_of
 from ...netfilter.errors import NetfilterError
 from ...netfilter.plan.summary import describe_counts
-from ...node_state.from_kernel import KernelState
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.failure import ReconcileError
-from ...reconcile.owner import is_followed_node, owner_of
+from ...reconcile.owner import is_followed_node
 from ...reconcile.run import run
 from ...runtime_files import write_runtime_file
 from ...state_dir import APPLIED, StateDir
@@ -68,10 +67,6 @@ def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[s
     """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
     module = configuration.module
     try:
-        owner = owner_of(module, KernelState(), state_dir, bool((configuration.params or {}).get("takeover")))
-        if owner.is_program:
-            log(owner.describe([module]))
-            return True
         context, build = prepare_run(state_dir, configuration, followed)
         try:
             done = run(context, build)

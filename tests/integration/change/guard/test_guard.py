@@ -45,7 +45,8 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
         "applied": ["calico_masq", "kube_nat_chains", "service_loop_block"], "last": agent.status()["last"]}
     assert set(agent.files()) == {"applied/calico_masq.json", "applied/kube_nat_chains.json",
                                   "applied/service_loop_block.json", "guard/last.json", "previous/snapshot.json",
-                                  "previous/written.json", "guard/history.json", "guard/later.json"}
+                                  "previous/written.json", "guard/history.json", "guard/later.json",
+                                  "guard/writes.json"}
     predicted = agent.guard("rolled_back", check=True)
     assert everything(agent.node) == new
     back = agent.guard("rolled_back")
@@ -72,6 +73,7 @@ def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     agent.wait_until_disarmed()
     files = agent.files()
     assert json.loads(files.pop("guard/last.json"))["outcome"] == "rolled_back"
+    assert json.loads(files.pop("guard/writes.json"))["runs"][-1]["modules"]
     assert json.loads(files.pop("guard/history.json"))["runs"][-1]["outcome"] == "rolled_back"
     assert files == configurations
     assert not agent.guard("rolled_back", "run-1")["changed"]
@@ -94,7 +96,7 @@ def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
         agent.node.iptables("-D", "FORWARD", "-p", "tcp", "--dport", "4", "-j", "DROP", family=family)
     assert everything(agent.node) == old
     files = agent.files()
-    del files["guard/last.json"], files["guard/history.json"]
+    del files["guard/last.json"], files["guard/history.json"], files["guard/writes.json"]
     assert files == configurations
     failed = agent.guard("confirmed", "run-1")
     assert failed["failed"]

@@ -70,8 +70,7 @@ def by_removal(agent, module, _options):
 
 def by_healing(agent, *_run):
     agent.guard("confirmed", "run-1")
-    agent.ok("heal")
-    return agent.ok("restore")
+    return agent.run("heal").stderr + agent.run("restore").stderr
 
 
 WAYS = [by_rollback, by_rollback_without_id, by_failed_batch, by_expired_guard, by_removal, by_healing, by_module]
