@@ -9,6 +9,9 @@ from typing import Any
 
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.outcomes import Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.clearance import note_refusal, note_told
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
@@ -31,12 +34,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.refusa
     unused_warnings,
     with_advice,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import (
     guard_problem,
     with_earlier_runs,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import batches_of, limits_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
@@ -105,8 +106,10 @@ class ActionModule(Step):
             return {}
         stopped = {host: problem for (_outcome, problem), hosts in groups.items() for host in hosts}
         message = _message(groups, stopped, has_only_losses=losses.keys() == stopped.keys())
-        return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
-                "msg": with_advice(message, fleet.verdict)}
+        message = with_advice(message, fleet.verdict)
+        note_refusal([], message, {host: outcome for outcome, hosts in groups.items() for host in hosts})
+        note_told(self.host)
+        return {"failed": True, "msg": message}
 
 
 def _outcome(record: HostChanges | None) -> Outcome:

@@ -10,7 +10,11 @@ from typing import Any
 import ansible.constants as C
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
+    JournalStep,
+    StepStatus,
+    enter,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import (
     NodeModules,
     failure_of,
@@ -32,7 +36,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.guarded
     begin_write,
     install_packages,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import RunningBatch
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import (
+    RunningBatch,
+    running_batch,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import once_per_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import NEWER_PYTHON
@@ -45,8 +52,7 @@ class ActionModule(Step):
 
     _requires_connection = True
     ARGUMENTS = {"cluster": {"type": "str", "default": ""},
-                 # The first task gets the results of all steps, and decides nothing.
-                 "only_looks": {"type": "bool", "default": False}, "run_id": {"type": "str"}, "dir": {"type": "str"},
+                 "dir": {"type": "str"},
                  "selects_objects": {"type": "bool", "default": False},
                  # Whether an earlier play has compared all nodes.
                  "was_compared": {"type": "bool", "default": False}}
@@ -54,13 +60,13 @@ class ActionModule(Step):
     def step(self, **arguments: Any) -> dict[str, Any]:
         """Return ``changes``, the modules that must write, the probes, and ``python`` if Ansible needs a newer one."""
         window = Window.of_host(self.host)
-        if not arguments["only_looks"]:
-            modules = NodeModules(self, self.variables, arguments["cluster"], HostRecord.read(self.host))
-            return self._decide(modules, window, arguments)
         # The batch writes the values with which all nodes were compared, unless it must read the endpoints again.
         if window.has_current_endpoints or not arguments["was_compared"]:
             forget_values(self.host)
-        return NodeModules(self, self.variables, arguments["cluster"]).look(demands_of_check(window))
+        modules = NodeModules(self, self.variables, arguments["cluster"])
+        enter(JournalStep.PREPARE, self.host, StepStatus.SENT)
+        failure = modules.look(demands_of_check(window))
+        return modules.with_ansible_fields(failure or self._decide(modules, window, arguments))
 
     def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
         installed = {} if self._task.check_mode else install_packages(modules)
@@ -90,18 +96,19 @@ class ActionModule(Step):
         found = found._replace(sent=modules.sent, sets_sysctls=sets_sysctls)
         for warning in rollback_warnings(arguments["dir"], marks_of(found.modules)):
             Display().warning(printable(warning))
-        begun = begin_write(modules, window, found, arguments["run_id"], arguments["dir"])
+        begun = begin_write(modules, window, found, arguments["dir"])
         if begun.get("failed"):
             return begun
         if begun["writes"] and window.has_guard and not self._task.check_mode:
-            run_id = arguments["run_id"]
-            once_per_run(C.DEFAULT_LOCAL_TMP, run_id, (), lambda _path: _announce(window, run_id))
+            batch = running_batch().details
+            once_per_run(C.DEFAULT_LOCAL_TMP, batch["run_id"], (),
+                         lambda _path: _announce(window, batch["run_id"], batch["forks"]))
         python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")
         return {**task_result(results, modules.facts), **begun, "python": python}
 
 
-def _announce(window: Window, run_id: str) -> None:
-    largest = RunningBatch(max(ReviewStore.read().batches, key=len), RunningBatch.read().forks)
+def _announce(window: Window, run_id: str, forks: int) -> None:
+    largest = RunningBatch(max(ReviewStore.read().batches, key=len), forks)
     announce_run(run_id, window.guard_seconds(largest.waves), [rollback_command(run_id)])
 
 

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_PLAN, save_record
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import with_earlier_runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import with_batch_warning
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
@@ -46,6 +47,7 @@ class ActionModule(Step):
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
             pins = plain(pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan))
             plan = plan._replace(results=modules.with_causes(*plan))
-        save_record(OF_PLAN, with_earlier_runs(modules, plan.record(self.host, modules.gate)._replace(pins=pins)))
+        record = with_earlier_runs(modules, plan.record(self.host, modules.gate)._replace(pins=pins))
+        save_record(OF_PLAN, with_batch_warning(record, settings, self.variables))
         FINISHED.add(self.host)
         return shown_as_skipped(has_failed)

@@ -1,13 +1,18 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The last tasks of rollback.yml. The callback ``nodenet_report`` makes a table of their results."""
+"""The last tasks of rollback.yml."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
+    JournalStep,
+    enter,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.outcomes import Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.after_rollback import (
     finish_trials,
     try_on_node,
@@ -23,15 +28,20 @@ class ActionModule(Step):
                  "tries": {"type": "str", "choices": ["node", "controller"]}}
 
     def step(self, choice: dict[str, Any], rollback: dict[str, Any], tries: str | None) -> dict[str, Any]:
-        """Return ``outcome``: the result and the details for the table. The controller's try returns ``notes``."""
+        """Add the outcome of a host to the journal, or the lines about all connections."""
         if tries == "node":
             return shown_as_skipped(not try_on_node(self, self.variables))
         if tries:
-            return {"notes": finish_trials(self, self.variables)}
+            enter(JournalStep.NOTES, lines=finish_trials(self, self.variables))
+        else:
+            enter(JournalStep.DONE, self.host, outcome=self._outcome(choice, rollback))
+        return {}
+
+    def _outcome(self, choice: dict[str, Any], rollback: dict[str, Any]) -> Outcome:
         if not choice["undo"]:
-            return {"outcome": [outcomes.UNCHANGED, choice["details"]]}
-        details = f"{choice['details']}: {', '.join(rollback['restored']) or 'nothing to restore'}"
-        details = ". ".join([details, *rollback["not_restored"]])
+            return Outcome(outcomes.UNCHANGED, choice["details"])
+        details = ". ".join([f"{choice['details']}: {', '.join(rollback['restored']) or 'nothing to restore'}",
+                             *rollback["not_restored"]])
         if not rollback["changed"]:
-            return {"outcome": [outcomes.UNCHANGED, details]}
-        return {"outcome": [outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK, details]}
+            return Outcome(outcomes.UNCHANGED, details)
+        return Outcome(outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK, details)

@@ -5,13 +5,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
+    JournalStep,
+    StepStatus,
+    enter,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import NO_RUN
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import outcomes, runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import save_running_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
@@ -25,7 +33,7 @@ class ActionModule(Step):
                  "reading_began": {"type": "float", "required": True}}
 
     def step(self, **arguments: Any) -> dict[str, Any]:
-        """Return ``choices``, with the run of each host, and ``notes`` for the end of the output."""
+        """Return ``choices``, with the run of each host, and whether it ``undoes`` anything."""
         value, hostvars = self.variables.get, self.variables.raw["hostvars"]
         hosts, read = set(value("ansible_play_hosts_all")), value("ansible_play_hosts")
         left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
@@ -36,8 +44,7 @@ class ActionModule(Step):
         if not fleet.has(selected) and hosts <= set(read) and _is_own_last_run(selected, folder, hosts):
             reason = f"run {selected} has ended before it changed a node"
         if reason:
-            return {"choices": {host: choice._asdict() for host, choice in fleet.keep_all().items()},
-                    "notes": [f"There is nothing to roll back, because {reason}."]}
+            return _chosen(fleet.keep_all(), [f"There is nothing to roll back, because {reason}."])
         return self._select(fleet, selected, folder, hosts, left_out)
 
     def _select(self, fleet: runs.FleetRuns, given: str, folder: str, hosts: set[str],
@@ -54,8 +61,9 @@ class ActionModule(Step):
         except runs.SelectionError as error:
             failures = _failure_after(fleet, error.run_id or selected, folder, hosts | left_out) if is_default else []
             notes = [*failures, f"{error} No node was changed.", *_advice(fleet, selected, error)]
-            return {"failed": True, "msg": "\n".join(notes), "notes": notes,
-                    "outcomes": [[outcomes.NOT_REACHED, "", list(read)]]}
+            enter(JournalStep.NOTES, lines=notes)
+            enter(JournalStep.STOP, reason=str(error), outcomes=dict.fromkeys(read, [outcomes.NOT_REACHED]))
+            return {"failed": True, "msg": "\n".join(notes)}
         if not any(choice.undo for choice in choices.values()):
             notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
             if is_default and (earlier := fleet.last_change()):
@@ -64,9 +72,16 @@ class ActionModule(Step):
             choices = fleet.keep_all()
             notes = [*failures, "There is nothing to roll back. No node was changed.",
                      f"To undo the earlier {fleet.describe(selected)}:", f"  {rollback_command(selected)}"]
-        return {"choices": {host: choice._asdict() for host, choice in choices.items()},
-                "notes": [*notes, *fleet.passed_over(choices)],
-                "undoes": any(choice.undo for choice in choices.values())}
+        return _chosen(choices, [*notes, *fleet.passed_over(choices)])
+
+
+def _chosen(choices: Mapping[str, runs.Choice], notes: Sequence[str]) -> dict[str, Any]:
+    enter(JournalStep.NOTES, lines=notes)
+    undone = [host for host, choice in choices.items() if choice.undo]
+    for host in undone:
+        enter(JournalStep.UNGUARDED, host, StepStatus.SENT, name="rollback")
+    save_running_result()
+    return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "undoes": bool(undone)}
 
 
 def _is_own_last_run(run_id: str, folder: str, hosts: set[str]) -> bool:

@@ -10,8 +10,20 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window, checked_windows
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
+    JournalStep,
+    StepStatus,
+    current_entries,
+    enter,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import why_not
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import ANNOUNCED
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.clearance import note_refusal, note_told
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import (
+    NotAsPlannedError,
+    Window,
+    checked_windows,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
     OF_APPLY,
@@ -21,14 +33,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.batches import BatchLimits, plan_batches
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import begin_result, save_running_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import (
-    NEXT_CANARY,
     RunningBatch,
     forks_of,
     limits_of,
+    needs_canary,
+    running_batch,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import senders_of_batch
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import lacks_evidence
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -54,28 +66,36 @@ class ActionModule(Step):
     ARGUMENTS = {"run": {"type": "dict"}, "continues_batch": {"type": "bool", "default": False}}
 
     def step(self, run: dict[str, Any] | None, continues_batch: bool) -> dict[str, Any]:
-        """Return all hosts if this is the first batch, and the time; for apply, the snapshot and ``_OF_RUN``."""
+        """Return the time; for apply, the snapshot and ``_OF_RUN``."""
         playbook = self.variables.raw[PLAYBOOK]
+        batch, hosts = self.variables.get("ansible_play_batch"), self.variables.get("ansible_play_hosts_all")
+        if not run and (hosts[0] in batch or playbook != "remove"):
+            begin_result(playbook, hosts, self.variables, bool(self._task.check_mode))
         # The first play of remove has done this, before it has read the nodes.
         if not run and playbook != "remove":
             check_variables(self.variables, self._task, self._loader, is_window=playbook == "apply",
                             only=OF_ROLLBACK if playbook == "rollback" else None)
-        batch, hosts = self.variables.get("ansible_play_batch"), self.variables.get("ansible_play_hosts_all")
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
-        result: dict[str, Any] = {"hosts": list(hosts) if hosts[0] in batch and not run else []}
+        if playbook == "remove":
+            for host in batch:
+                enter(JournalStep.UNGUARDED, host, StepStatus.SENT, name=ANNOUNCED)
+            save_running_result()
         if playbook != "apply":
-            return {**result, "time": time.time()}
-        if not (run or self._task.check_mode):
-            result["result_folder"] = runs.attempts_directory(self.variables, may_create_default=True)
+            return {"time": time.time()}
+        if reason := why_not(current_entries(), self.host, JournalStep.BATCH):
+            return {"failed": True, "msg": reason}
         try:
             if not run:
                 refuse_preview(self.variables)
             # This refuses the value that only a preview accepts.
             wants_pod(self.variables.get)
-            snapshot = self._next_batch(run, continues_batch) if run else self._start()
+            return {**(self._next_batch(run, continues_batch) if run else self._start()), "changed": False}
+        except NotAsPlannedError as error:
+            note_refusal(hosts, str(error))
+            note_told(self.host)
+            return {"failed": True, "msg": str(error)}
         except (AnsibleError, *INPUT_ERRORS) as error:
-            return {**result, "failed": True, "msg": getattr(error, "message", None) or str(error)}
-        return {**snapshot, **result, "changed": False}
+            return {"failed": True, "msg": getattr(error, "message", None) or str(error)}
 
     def _start(self) -> dict[str, Any]:
         begin_review(OF_APPLY)
@@ -100,20 +120,22 @@ class ActionModule(Step):
         """Also return ``canary``, the hosts that are written before the rest, and those that are ``written``."""
         written = [*run["written"], *run["canary"]] if continues_batch else []
         hosts = [host for host in map(str, self.variables.get("ansible_play_batch")) if host not in written]
-        canary = _next_canary(hosts) if lacks_evidence(senders_of_batch()) else []
-        RunningBatch(canary or hosts, forks_of(self.variables, self._task)).begin()
-        for host in canary or hosts:
-            HostRecord(host).save()
+        is_first = running_batch().details.get("run_id") != run["run_id"]
+        reason = "" if is_first else needs_canary()
+        canary = _next_canary(hosts, reason) if reason else []
         window = Window.of_host(self.host)
         if window.has_current_endpoints:
             run = {**self._input(window), **{key: run[key] for key in _OF_RUN}}
-        return {**run, "canary": canary, "written": written}
+        batch = RunningBatch(canary or hosts, forks_of(self.variables, self._task))
+        batch.begin(run["run_id"], is_canary=is_first or bool(reason))
+        return {**run, "canary": canary, "written": written,
+                "has_trials": any(Window.of_host(host).tries_connections for host in batch.hosts)}
 
     def _input(self, window: Window) -> dict[str, Any]:
         snapshot = self._snapshot(window)
         plan, hosts = window.plan, self.variables.get("ansible_play_hosts_all")
         if plan and not all(map(plan.is_followed, hosts)) and (problem := plan.input_problem(snapshot)):
-            raise ValueError(problem + plan.about_play(self.host))
+            raise NotAsPlannedError(problem + plan.about_play(self.host))
         return snapshot
 
     def _snapshot(self, window: Window) -> dict[str, Any]:
@@ -127,9 +149,9 @@ class ActionModule(Step):
         return save_node_cluster(self, self.variables, {"dest": dest})
 
 
-def _next_canary(hosts: list[str]) -> list[str]:
+def _next_canary(hosts: list[str], reason: str) -> list[str]:
     """Return the hosts of a batch that are written alone; none if the batch has no others."""
-    show(NEXT_CANARY)
+    show(reason)
     first, *others = plan_batches(hosts, read_records(OF_APPLY, hosts), ReviewStore.read().verdict_notes.moves.values(),
                                   BatchLimits([1], is_given=True, forks=1, total=len(hosts)))
     return first if others else []

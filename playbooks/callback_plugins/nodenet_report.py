@@ -23,20 +23,26 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import review_statistics
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.armed_guards import take_descriptions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.outcomes import (
-    FAILED,
-    UNREACHABLE,
-    Outcome,
-    Outcomes,
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
+    JournalStep,
+    current_entries,
+    enter,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import WriteResult, WriteRun
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import first_stop
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import review_statistics
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import (
+    LastLines,
+    finish_result,
+    result_statistics,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import kill_commands
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.running_playbook import add_last_statistics
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult, masked
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.written import take_stranded_addresses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.running_playbook import (
+    RunState,
+    add_last_statistics,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
 
 DOCUMENTATION = r"""
 name: nodenet_report
@@ -52,6 +58,7 @@ description:
 _END_OF_TASKS = 3
 #: Seconds after which Ctrl-C is repeated, if Ansible has not left its play.
 _END_OF_PLAY = 5
+_INTERRUPTED = "The playbook was interrupted. A task that had started may still end on its node."
 
 
 class CallbackModule(CallbackBase):
@@ -64,10 +71,9 @@ class CallbackModule(CallbackBase):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._report = ""
-        self._outcomes: Outcomes | None = None
-        #: Only a real run of apply has it.
-        self._run: WriteRun | None = None
-        self._notes: list[str] = []
+        self._run = RunState()
+        #: Whether the running play belongs to a playbook that changes nodes, and whether such a play has no result yet.
+        self._changes_nodes = self._is_open = False
         #: The snapshot of a play that has not yet written its report.
         self._snapshot: dict[str, Any] | None = None
         self._has_report = False
@@ -88,34 +94,34 @@ class CallbackModule(CallbackBase):
         """Note whether the play writes a report."""
         self._has_report, self._snapshot = "fleet_dest" in play.vars, None
         self._is_plan |= play.vars.get("fleet_playbook") == "plan"
+        self._changes_nodes = play.vars.get("fleet_playbook") in ("apply", "rollback", "remove")
+        self._is_open |= self._changes_nodes
+        self._report = "" if self._changes_nodes else self._report
 
     def _statistics(self) -> dict[str, Any]:
-        written = WriteResult(self._run, self._outcomes).statistics() if self._run and self._outcomes else {}
-        return {**(review_statistics() if self._is_plan else {}), **written}
+        return {**(review_statistics() if self._is_plan else {}), **result_statistics(self._run)}
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        """Keep the report of this task, or record what it has changed."""
+        """Keep the report of this task."""
         ended = TaskResult.of(result)
         if report := output.take_report():
             self._report, self._snapshot = report, None
         if self._has_report and ended.task.action == "nodenet_read_cluster":
             self._snapshot = dict(ended.take_unmasked())
-        else:
-            self._record(result)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         """Record why a task has failed."""
         if not ignore_errors:
-            self._record(result, FAILED)
+            self._enter_failure(result, is_unreachable=False)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         """Record that a host is lost."""
-        self._record(result, UNREACHABLE)
+        self._enter_failure(result, is_unreachable=True)
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Print the tables below the recap."""
         self._snapshot = None
-        self._print(_guard_lines())
+        self._print(finish_result(self._run, has_succeeded=not self._run.failed_hosts()))
 
     def _terminate(self, main_process: int, previous: Any, number: int, _frame: Any) -> None:
         """Report before a signal ends Ansible, as when a CI job is cancelled. The processes of tasks inherit this."""
@@ -133,8 +139,10 @@ class CallbackModule(CallbackBase):
         with _signals_ignored():
             signal.alarm(0)
             _end_tasks()
-            guards = _guard_lines()
-            output.show_beside_pipe(guards)
+            if self._is_open:
+                enter(JournalStep.NOTES, lines=[_INTERRUPTED])
+            last = finish_result(self._run, has_succeeded=False)
+            output.show_beside_pipe(list(map(printable, last.guards)))
         if self._snapshot is not None:
             # Runs that end normally need not import all reports in the process that Ansible forks for each task.
             from ansible_collections.metal.nodenet.plugins.action.plan_report import write_interrupted_report
@@ -145,49 +153,34 @@ class CallbackModule(CallbackBase):
                 self._report = output.take_report()
             except (AnsibleError, OSError) as error:
                 self._display.warning(printable(f"the report of the finished nodes cannot be written: {error}"))
-        if self._outcomes:
-            self._notes.append("The playbook was interrupted. A task that had started may still end on its node.")
         # The reader of a pipe may have ended by the same signal.
         with suppress(OSError):
-            self._print(guards)
+            self._print(last)
             output.flush()
 
-    def _print(self, guards: list[str]) -> None:
+    def _print(self, last: LastLines) -> None:
         # The notes are not wrapped like the table, so that their commands can be pasted.
-        notes = [*map(printable, self._notes), *guards]
-        if notes:
-            output.show("\n".join([*notes, "", ""]))
-        if self._outcomes:
-            output.show(self._outcomes.format(self._display.columns))
-            if self._run and (lines := WriteResult(self._run, self._outcomes).finish()):
-                output.show("\n".join(["", *map(printable, lines), ""]))
+        for lines, end in (([*last.notes, *last.guards], "\n\n"), (last.table, "\n")):
+            if lines:
+                output.show("\n".join(map(printable, lines)) + end)
         if self._report:
             output.show(self._report)
-        if stranded := take_stranded_addresses():
-            output.show_report(stranded, red=stranded)
-        self._report, self._outcomes, self._notes = "", None, []
+        if last.stranded:
+            output.show_report(list(last.stranded), red=last.stranded)
+        self._report, self._is_open = "", False
 
-    def _record(self, result: Any, failure: str = "") -> None:
-        host, task, content = ended = TaskResult.of(result)
-        # Names and outcomes must be exact. The messages stay as Ansible has masked them.
-        exact = ended.take_unmasked() if _is_step(task) else {}
-        if task.action == "nodenet_start" and exact.get("hosts"):
-            self._report, self._outcomes = "", Outcomes(exact["hosts"], bool(task.check_mode))
-            hosts_by_run = {exact["run_id"]: exact["hosts"]} if "run_id" in exact else {}
-            self._run = WriteRun(hosts_by_run, exact["result_folder"]) if "result_folder" in exact else None
-        if self._outcomes is None:
+    def _enter_failure(self, result: Any, is_unreachable: bool) -> None:
+        """Ansible runs no task on a host that it has lost, so no task can do this."""
+        if not self._changes_nodes:
             return
-        self._notes += map(masked, exact.get("notes", ()))
-        if "outcome" in exact:
-            self._outcomes.host_ended(host, Outcome(*exact["outcome"]))
-        elif not task.run_once or failure == UNREACHABLE:
-            self._outcomes.task_ended(host, content, failure)
-        elif failure:
-            self._outcomes.run_stopped(exact if "outcomes" in exact else content)
-
-
-def _guard_lines() -> list[str]:
-    return [printable(line) for line in take_descriptions()]
+        host, task, content = TaskResult.of(result)
+        error = error_of({**content, "failed": True})
+        if is_unreachable or not task.run_once:
+            enter(JournalStep.LEFT, host, is_unreachable=is_unreachable, error=error)
+            return
+        if not first_stop(current_entries()):
+            enter(JournalStep.STOP, reason=error, play="")
+        enter(JournalStep.TOLD, host)
 
 
 def _interrupt(main_process: int, previous: Any, number: int, frame: Any) -> None:
@@ -228,8 +221,3 @@ def _signals_ignored() -> Iterator[None]:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGTTOU):
             cleanup.callback(signal.signal, number, signal.signal(number, signal.SIG_IGN))
         yield
-
-
-def _is_step(task: Any) -> bool:
-    """Return whether a task is one of ``playbooks/action_plugins``."""
-    return bool(task.action.startswith("nodenet_"))

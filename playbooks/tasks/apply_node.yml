@@ -4,22 +4,17 @@
   vars:
     nodenet_has_look: true
   block:
-    - name: Look at the node
-      nodenet_decide:
-        cluster: "{{ fleet_snapshot.path | default('') }}"
-        only_looks: true
-        was_compared: "{{ fleet_snapshot.compares_nodes }}"
-
     - name: Determine the changes
       nodenet_decide:
         cluster: "{{ fleet_snapshot.path | default('') }}"
-        run_id: "{{ fleet_snapshot.run_id }}"
+        was_compared: "{{ fleet_snapshot.compares_nodes }}"
         dir: "{{ fleet_dir }}"
         selects_objects: "{{ nodenet_select | default(none) is truthy }}"
       register: fleet_decision
 
     - name: Change the rules
-      ansible.builtin.include_tasks: ../../roles/node/tasks/guard/write.yml
+      ansible.builtin.include_tasks: >-
+        {{ '../../roles/node/tasks/guard/tried_write.yml' if fleet_snapshot.has_trials else 'untried_write.yml' }}
       when: fleet_decision.writes
 
     # If the node was written, this task and the next one only return their results.
@@ -45,5 +40,4 @@
 
 - name: Record the outcome, and stop if a node failed
   nodenet_outcome:
-    changes: "{{ fleet_written.changes | default([]) if fleet_decision.changes | default([]) else [] }}"
   any_errors_fatal: true

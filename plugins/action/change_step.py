@@ -6,27 +6,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
+from ..module_utils.expectations.trials.records import TrialPhase
 from ..modules.change_step import DOCUMENTATION
-from ..plugin_utils.change.look.host_record import GuardStage, HostRecord
+from ..plugin_utils.change.journal.entries import JournalStep
+from ..plugin_utils.change.look.host_record import HostRecord
 from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.pin.window import Window
-from ..plugin_utils.change.records.store import ReviewStore
 from ..plugin_utils.change.role.guarded import begin_role_write, write_role_rules
 from ..plugin_utils.change.role.host_tasks import HostReview
-from ..plugin_utils.change.role.rollout import end_batch, leave_batch, own_batch
+from ..plugin_utils.change.role.rollout import end_batch, own_batch
 from ..plugin_utils.change.role.steps import RoleSteps
-from ..plugin_utils.change.write.guarded import confirm_write, undo_write, write_rules
+from ..plugin_utils.change.write.guarded import confirm_write, write_rules
 from ..plugin_utils.change.write.run_probe import run_probe
-from ..plugin_utils.change.write.running_batch import RunningBatch
+from ..plugin_utils.change.write.running_batch import enter_of_batch, running_batch
 from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
+from ..plugin_utils.change.write.undo import take_back, undo_write
 from ..plugin_utils.common.arguments import documented_arguments
-from ..plugin_utils.common.report.host_ranges import compact_hosts
 from ..plugin_utils.common.runtime.delegation import as_delegate
-from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variables.resolver import PLAYBOOK
 from ..plugin_utils.common.variables.variable_checks import check_variables
@@ -40,8 +39,10 @@ class ActionModule(Step):
     def step(self, step: str, arguments: dict[str, Any]) -> dict[str, Any]:
         """Return the result of the step."""
         steps: dict[str, Callable[..., dict[str, Any]]] = {
-            "check_variables": self._check_variables, "write": self._write, "confirm": self._confirm,
-            "probe": partial(run_probe, self, self.variables), "try": self._try, "try_other": self._try_other,
+            "check_variables": self._check_variables, "write": self._write,
+            "confirm": lambda: confirm_write(self._modules()),
+            "probe": self._probe, "checked": self._checked, "take_back": lambda: take_back(self._modules()),
+            "try": self._try, "try_other": self._try_other,
             "choose_senders": self._choose_senders, "undo": lambda failure: undo_write(self._modules(), failure)}
         if step in steps:
             return steps[step](**arguments)
@@ -70,34 +71,34 @@ class ActionModule(Step):
 
     def _choose_senders(self) -> dict[str, Any]:
         """Also say what the batch needs, so that Ansible skips the other tasks once, and not for each host."""
-        writes = [HostRecord.read(host).write for host in RunningBatch.read().hosts]
-        return {"hosts": choose_senders(self, self.variables), "has_probes": any(write.has_probes for write in writes),
-                "has_trials": any(write.has_trials for write in writes)}
+        batch = running_batch()
+        members = [member.details for member in batch.members.values() if "checks" in member.details]
+        return {"hosts": choose_senders(self, self.variables), "has_partners": bool(batch.details["partners"]),
+                "has_probes": any(member["checks"] > member["has_trials"] for member in members),
+                "has_trials": any(member["has_trials"] for member in members)}
 
     def _write(self, cluster: str) -> dict[str, Any]:
         if PLAYBOOK not in self.variables.raw:
             return write_role_rules(self._role())
-        if locked_out := ReviewStore.read().locked_out:
-            # Ansible may reach that host through this one.
-            return {"failed": True, "refused": True,
-                    "msg": f"the run would lock Ansible out of {compact_hosts(locked_out)}, so its batch stops"}
         return write_rules(self._modules(cluster), Window.of_host(self.host))
 
-    def _try(self, phase: str) -> dict[str, Any]:
-        error = try_connections(self, self.variables, self.host, phase)
-        return {"failed": True, "msg": f"the connections cannot be tried after the write: {error}"} if error else {}
-
-    def _try_other(self, host: str, phase: str) -> dict[str, Any]:
-        """The task runs once, so it must not fail. The decision about the batch reads the sender's error."""
-        with as_delegate(self, self.variables):
-            try_connections(self, self.variables, host, phase)
+    def _checked(self) -> dict[str, Any]:
+        enter_of_batch(JournalStep.CHECK, self.host)
         return {}
 
-    def _confirm(self) -> dict[str, Any]:
-        modules = self._modules()
-        if modules.record.write.stage != GuardStage.ARMED or self._task.check_mode:
-            return shown_as_skipped()
-        result = confirm_write(modules)
-        if not result.get("failed"):
-            leave_batch(self.host)
-        return result
+    def _probe(self, probe: dict[str, Any], kind: str) -> dict[str, Any]:
+        result = run_probe(self, self.variables, probe, kind)
+        return result if result["failed"] else {**result, **self._checked()}
+
+    def _try(self, phase: str) -> dict[str, Any]:
+        if error := try_connections(self, self.variables, self.host, phase):
+            return {"failed": True, "msg": f"the connections cannot be tried after the write: {error}"}
+        return self._checked() if phase == TrialPhase.AFTER else {}
+
+    def _try_other(self, host: str) -> dict[str, Any]:
+        """The task runs once, so it must not fail. The decision about the batch reads the sender's error."""
+        ended = {step for member in running_batch().members.values() for step in member.ended}
+        phase = TrialPhase.AFTER if JournalStep.WRITE in ended else TrialPhase.BEFORE
+        with as_delegate(self, self.variables):
+            try_connections(self, self.variables, host, TrialPhase.AGAIN if JournalStep.UNDO in ended else phase)
+        return {}

@@ -11,6 +11,7 @@ import ansible.constants as C
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
+from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.role.loop_items import replaced_items
 from ..plugin_utils.change.role.module_task import run_role_task
 from ..plugin_utils.change.write.runs import noting_failure
@@ -38,6 +39,8 @@ class ActionModule(ActionBase):
             return noting_failure(variables, lambda: run_role_task(self, variables))
 
         def run_module(options: Options) -> dict[str, Any]:
+            if not self._task.check_mode and (options.values.get("state") or "present") in ("present", "absent"):
+                stop_in_later_play(str(variables.raw["inventory_hostname"]), self._task)
             self.choose_connection(variables, task_vars)
             return self.with_loop_warning(self.run_module(options, task_vars or {}), options, task_vars or {})
 

@@ -6,16 +6,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
 
 from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ..plugin_utils.change.look.clearance import stop_if_refused
+from ..plugin_utils.change.journal.entries import JournalStep
+from ..plugin_utils.change.journal.written import entered_step
+from ..plugin_utils.change.look.clearance import stop_unless_allowed
 from ..plugin_utils.change.look.host_record import PACKAGES, HostRecord, ReviewStage
 from ..plugin_utils.change.look.host_steps import needs_prerequisites
+from ..plugin_utils.change.pin.window_settings import TRIES
 from ..plugin_utils.common.node.packages import package_names
 from ..plugin_utils.common.node.role_arguments import prepare_arguments
 from ..plugin_utils.common.node.role_task import shown_result, with_installation
@@ -25,12 +30,21 @@ from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.time_limit import PACKAGE_ACTION, keeping_limit, limit_guarded_role
 from ..plugin_utils.common.variables.evaluated_once import HAS_LOOK
 from ..plugin_utils.common.variables.near_misses import refuse_near_misses
+from ..plugin_utils.common.variables.resolver import PLAYBOOK, resolve
 from ..plugin_utils.common.variables.settings import Variables
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.variables.variable_values import check_defined, check_node_values
 
 #: The role ``node`` derives defaults of this role from these variables, with the filter ``default``.
 _OF_KUBE_NAT = ("kube_nat_layout", "kube_nat_mode", "kube_nat_nodeport_addresses", "kube_nat_localhost_nodeports")
+
+_NO_GUARD = ("node_probe_expectations: this run has changed packages, sysctls or their files without a guard and "
+             "without real connections. Only apply and the whole role node with the strategy linear protect sysctls")
+
+
+def _lacks_guard(variables: Variables, arguments: Mapping[str, Any]) -> bool:
+    """Return whether the user has asked for a protection that a write of this task does not have."""
+    return arguments.get("state") != "absent" and bool(resolve(variables, TRIES))
 
 
 def _is_switched_off(variables: Variables, stage: str | None) -> bool:
@@ -67,14 +81,19 @@ class ActionModule(ActionBase):
             _check_variables(settings, stage)
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
-        if HAS_LOOK in variables and not is_check:
-            stop_if_refused(host, self._task)
+        if not is_check:
+            stop_unless_allowed(host, JournalStep.UNGUARDED, self._task)
         arguments = prepare_arguments(self._task.args, settings, of_role=bool(settings.get("nodenet_role_options")))
         record = HostRecord.read(host)
         limit_guarded_role(self, settings)
-        result = self._result(record, arguments, variables)
-        if HAS_LOOK in variables and not is_check:
-            record.note_step(result)
+        # A look that has found no sysctl to set leaves only packages, which no guard covers.
+        needs_no_guard = HAS_LOOK in variables and (
+            stage in record.written or (BEFORE_RULES in record.results and not record.sets_sysctls))
+        run = partial(self._result, record, arguments, variables)
+        # The table of a playbook also shows what a check would change.
+        result = run() if is_check and PLAYBOOK not in variables else entered_step(host, str(stage), run)
+        if result.get("changed") and not (is_check or needs_no_guard) and _lacks_guard(settings, arguments):
+            Display().warning(_NO_GUARD)
         result.pop(NEWER_PYTHON, None)
         return shown_result(result, host, collects_notes=record.stage != ReviewStage.NONE and HAS_LOOK in variables)
 

@@ -87,7 +87,7 @@ FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
-    "guard/system.json": formats.OLD_SETTINGS,
+    "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
     "result.json": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
@@ -96,7 +96,7 @@ FILES = {
     "pods-*": formats.POD_DIRECTORY}
 #: Keys of mappings whose own keys are data.
 BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes",
-           "stamps", "pods"}
+           "stamps", "pods", "programs"}
 #: Keys of values that have a format of their own.
 NESTED = {"applied", "items"}
 

@@ -103,7 +103,9 @@ AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dic
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
 FAILED_ATTEMPTS = Format("failed attempts")
-WRITE_RESULT = Format("result of a write", key="result_format")
+#: Version 2 adds ``command``, ``started``, ``guards`` and ``notes``, and ``ended`` is null while the command runs.
+WRITE_RESULT = Format("result of a write", [
+    lambda old: {**old, "command": None, "started": None, "guards": None, "notes": []}], key="result_format")
 UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
 #: Version 3 lists the tables that have native rules.

@@ -7,7 +7,7 @@
   register: node_look
   tags: [nodenet, always]
 
-- name: Check for losses before anything is written
+- name: Judge the changes of all hosts, then write those that need a guard
   ansible.builtin.include_tasks: judge_writes.yml
   when: node_look.judges | default(false) or node_look.marker | default('') is exists
   tags: [nodenet, always]

@@ -6,7 +6,9 @@
   vars:
     nodenet_has_look: true
   block:
-    - name: Begin the review
+    # With node_probe_expectations, this performs the whole write: see guard/rollout.yml. The tasks after it then only
+    # return their results. Without that variable, they write.
+    - name: Look at all nodes, judge their changes, and write them under a guard
       ansible.builtin.import_tasks: begin_review.yml
       vars:
         # The look also covers prerequisites and persistence.

@@ -5,23 +5,22 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.trace.compare.effects import LOSSES
-from ...common.host_notes import HostNotes
 from ...common.runtime.private_names import hide_source
+from ...common.runtime.running_playbook import pending_handlers, running_play_id
 from ...common.variables.settings import Options
+from ..journal.entries import JournalStep, current_entries, enter
+from ..journal.permission import JournalBatch, first_stop, untold_refusal, why_not
 from ..judge.gate import Gate
 from .host_record import HostRecord, digest_of
 
-#: For each host of a refused run: the message, and whether a task of that host has failed with it.
-_REFUSALS = HostNotes("refusals")
-#: The error of each such host. Ansible prints it for every host, so the summary has the refusal itself.
+#: The error of each host of a refused run. Ansible prints it for every host, so the summary has the refusal itself.
 STOPPED = "The summary above says why this run stops"
 
 
@@ -62,39 +61,35 @@ def judged_digest(options: Options) -> str:
     return digest_of({**options.values, "guard": None, "review": None})
 
 
-def note_refusal(hosts: Iterable[str], message: str) -> None:
-    """Stop all later writes on these hosts. With ``serial`` or the strategy ``free``, some have left the role."""
-    for host in hosts:
-        _REFUSALS.add(host, json.dumps([message, False]))
+class StoppedError(AnsibleActionFail):  # type: ignore[misc]
+    """A task fails because the command has stopped. Its host has no fault of its own."""
 
 
-def take_refusal(host: str) -> str:
-    """Return the refusal with which the running task of a host must fail; empty if there is none."""
-    message, _has_failed = _refusal_of(host)
-    if message:
-        _REFUSALS.add(host, json.dumps([message, True]))
-    return message
+def note_refusal(hosts: Iterable[str], reason: str, outcomes: Mapping[str, Sequence[str]] | None = None) -> None:
+    """Stop all later writes of the command, because these hosts are refused. ``outcomes``: those with own reasons."""
+    enter(JournalStep.STOP, reason=reason, hosts=list(hosts), outcomes=outcomes or {}, play=running_play_id())
 
 
-def is_refused(host: str) -> bool:
-    """Return whether later writes on a host are stopped."""
-    return host in _REFUSALS
-
-
-def stop_if_refused(host: str, task: Any) -> None:
-    """Raise ``AnsibleActionFail`` if the run of a host was refused. ``task``: Ansible's object."""
-    if take_refusal(host):
+def stop_unless_allowed(host: str, step: JournalStep, task: Any) -> None:
+    """Raise ``StoppedError`` if the journal forbids a step. ``task``: Ansible's object."""
+    entries = current_entries()
+    if untold_refusal(entries, host) if task.check_mode else why_not(entries, host, step):
+        note_told(host)
         hide_source(task)
-        raise AnsibleActionFail(STOPPED)
+        raise StoppedError(STOPPED)
 
 
-def forget_handled_refusal(host: str) -> None:
-    """Let a role begin again on a host that has failed with a refusal, which its play has rescued or ignored."""
-    _message, has_failed = _refusal_of(host)
-    if has_failed:
-        _REFUSALS.discard(host)
+def stop_in_later_play(host: str, task: Any) -> None:
+    """The same for a user's own task. Within the play that has stopped, its rescue section may repair the node."""
+    entries = current_entries()
+    if (first_stop(entries) or JournalBatch(entries).details).get("play") not in (None, running_play_id()):
+        stop_unless_allowed(host, JournalStep.UNGUARDED, task)
 
 
-def _refusal_of(host: str) -> tuple[str, bool]:
-    message, has_failed = json.loads(_REFUSALS.get(host) or '["", false]')
-    return message, has_failed
+def note_told(host: str) -> None:
+    """Enter that a task of a host fails because of a stop. That can end its play, whose handlers then do not run."""
+    entries = current_entries()
+    if not first_stop(entries):
+        enter(JournalStep.STOP, reason=why_not(entries, host, JournalStep.BATCH), play=running_play_id())
+    is_first = all(entry.step != JournalStep.TOLD for entry in entries)
+    enter(JournalStep.TOLD, host, handlers=pending_handlers() if is_first else {})

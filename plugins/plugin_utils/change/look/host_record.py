@@ -18,7 +18,6 @@ from ....module_utils.commands.prepare_node import CHANGES_MORE
 from ....module_utils.system.localnet import BEFORE_RULES
 from ....module_utils.text_enum import TextEnum
 from ...common.host_notes import HostNotes
-from ...common.report.results import error_of
 
 #: The step that finds out which modules have a last-applied configuration before the first write.
 STORED = "stored"
@@ -40,20 +39,11 @@ class ReviewStage(TextEnum):
     JOINED = "joined"
 
 
-class GuardStage(TextEnum):
-    """How far the guarded write of a host has got."""
-
-    NONE = "none"
-    #: Also if the answer of the node has not arrived.
-    ARMED = "armed"
-    CONFIRMED = "confirmed"
-
-
 @dataclass
 class HostWrite:
-    """The write of one host in a batch, from its approval to its outcome."""
+    """The turn that the role has planned for a host. The journal has what becomes of it."""
 
-    #: The hosts of its batch, and how the output calls that. Only the role chooses them this way.
+    #: The hosts of its batch, and how the output calls that. Its turn empties the list.
     batch: list[str] = field(default_factory=list)
     title: str = ""
     #: Whether it is the first of the batches that remain, and whether another one has followed the look before it.
@@ -61,19 +51,8 @@ class HostWrite:
     is_late: bool = False
     forks: int = 1
     run_id: str = ""
-    has_trials: bool = False
-    has_probes: bool = False
-    #: What identifies its change in a later run, see ``marks_of``.
-    marks: list[str] = field(default_factory=list)
-    stage: str = GuardStage.NONE
-    #: Its ``Reach``, and what the node has confirmed: the result ``wrote`` of ``commit_guard``.
+    #: Its ``Reach``.
     reach: list[Any] = field(default_factory=list)
-    wrote: list[str] = field(default_factory=list)
-    #: The result of ``describe_failure`` for the task that has failed, and that of the rollback after it.
-    failure: dict[str, Any] = field(default_factory=dict)
-    rollback: dict[str, Any] = field(default_factory=dict)
-    #: The ``Outcome`` after a failure.
-    outcome: list[str] = field(default_factory=list)
 
 
 class StepResult(NamedTuple):
@@ -145,10 +124,9 @@ class HostRecord:
     write: HostWrite = field(default_factory=HostWrite)
     #: The result of each step that has run in that write, which its task returns.
     written: dict[str, dict[str, Any]] = field(default_factory=dict)
-    #: Whether a step has changed packages, sysctls or files.
-    has_other_changes: bool = False
-    #: Why the host has failed.
+    #: Why the host has failed, and whether that is a difference from its plan.
     error: str = ""
+    is_refused: bool = False
 
     @classmethod
     def read(cls, host: str) -> HostRecord:
@@ -200,16 +178,6 @@ class HostRecord:
         if result is not None:
             self.save()
         return result
-
-    def note_step(self, result: Mapping[str, Any]) -> None:
-        """Note for the result of the run what the task of a step without rules has done."""
-        if result.get("failed"):
-            self.error = error_of(result)
-        elif result.get("changed"):
-            self.has_other_changes = True
-        else:
-            return
-        self.save()
 
     def forget_results(self) -> None:
         """Drop the results because the node may have changed. That of ``STORED`` is about the time before."""

@@ -33,12 +33,12 @@ from ...common.variables.settings import (
     prefix_of,
     task_options,
 )
-from ...common.written import note_result
+from ..journal.written import note_addresses
 from ..judge.floating_ips import places_by_objects
 from ..judge.gate import Gate
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
-from .clearance import clear_for_writing, judged_digest, leave_to_verdict, stop_if_refused
+from .clearance import clear_for_writing, judged_digest, leave_to_verdict
 from .connection import server_of
 from .host_export import HostExport, name_clients
 from .host_record import STORED, HostRecord, ReviewStage, StepResult
@@ -165,18 +165,18 @@ class NodeModules:
         return {**result, "warnings": [*(result.get("warnings") or ()), *warnings]} if warnings else result
 
     def look(self, demands: Demands) -> dict[str, Any]:
-        """Check all steps of apply in one execution, for its later tasks. Return what Ansible has added."""
+        """Check all steps of apply in one execution. Return the result of a failed task if the run cannot write."""
         # The task of each step reports an invalid variable, or a node that cannot be reached.
         with suppress(AnsibleError, ValueError):
             self.record.steps = steps_of_node(self.variables, self.names(), prepares=True, persists=True)
             self.look_at_steps(demands, is_check=True)
         self.record.save()
         for module, known in self.record.results.items():
-            # The next task would set sysctls.
+            # The write would set sysctls first.
             if OBSTACLE in known.result and not task_of(self.action).check_mode:
                 return {"failed": True, "refused": True,
                         "msg": f"{module}: {self.options(module).name_variables(known.result[OBSTACLE])}"}
-        return self.with_ansible_fields({})
+        return {}
 
     def look_at_steps(self, demands: Demands, is_check: bool, finds_lockouts: bool = False,
                       is_judged: bool = False) -> None:
@@ -210,7 +210,7 @@ class NodeModules:
 
     def written_result(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:
         """Return what the task of a module returns after it has run with its ``judged_options``."""
-        note_result(self.host, module, result, bool(task_of(self.action).check_mode))
+        note_addresses(self.host, result, bool(task_of(self.action).check_mode))
         return self._with_contradictions(module, options, result)
 
     def find_stored(self, demands: Demands) -> dict[str, Any]:
@@ -316,7 +316,7 @@ class NodeModules:
 
     def _result(self, module: str, options: Options, is_check: bool) -> StepResult:
         known = self.steps.result(module, options, is_check)
-        note_result(self.host, module, known.result, is_check)
+        note_addresses(self.host, known.result, is_check)
         return known
 
     def _demanded(self, module: str, variables: Variables) -> Options:
@@ -338,7 +338,6 @@ class NodeModules:
         if demands.is_judged_later:
             leave_to_verdict(module, options, self.gate)
         else:
-            stop_if_refused(self.host, task_of(self.action))
             clear_for_writing(module, options, self.record, self.gate, demands.is_pinned, bool(self.expectations))
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:

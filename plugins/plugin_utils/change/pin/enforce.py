@@ -25,7 +25,7 @@ from ...common.report.values import first_of
 from ...common.variables.protections import PROTECTING, protects_less
 from ...common.variables.settings import KUBE_PROXY, Options
 from ...common.variables.variable_table import Pin
-from ...common.written import written_so_far
+from ..journal.written import written_so_far
 from ..judge.losses import ShownLosses, node_traffic
 from ..records.store import ReviewStore
 from .module_changes import unreviewed

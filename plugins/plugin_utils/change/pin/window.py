@@ -14,7 +14,7 @@ from ansible.utils.display import Display
 from ....module_utils.messages import first_names
 from ...common.report.values import first_of
 from ...common.variables.variable_table import VARIABLES
-from ...common.written import written_so_far
+from ..journal.written import written_so_far
 from ..judge.losses import ShownLosses
 from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
@@ -24,6 +24,10 @@ _NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is on
             "out with nodenet_hosts or --limit")
 # Ansible starts a process for each task, and the first task of apply has all hosts.
 _read_plan = cache(EnforcedPlan)
+
+
+class NotAsPlannedError(ValueError):
+    """The input or the protections of a run differ from its plan."""
 
 
 class Window:
@@ -133,7 +137,7 @@ def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> 
             for warning in window.plan.unpinned_protections(host, window.batches, len(windows)):
                 Display().warning(warning)
     if weaker:
-        raise ValueError(less_protection(_with_hosts(weaker) + about_play))
+        raise NotAsPlannedError(less_protection(_with_hosts(weaker) + about_play))
     return windows
 
 

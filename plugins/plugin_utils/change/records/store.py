@@ -105,14 +105,10 @@ class ReviewStore:
     replaced_plans: list[str] = field(default_factory=list)
     #: The floating IPs that move between hosts, by the verdict of apply about all of them.
     taken_over: list[str] = field(default_factory=list)
-    #: The hosts of its running batch that have refused a lockout.
-    locked_out: list[str] = field(default_factory=list)
     #: The batches of apply.
     batches: list[list[str]] = field(default_factory=list)
     #: The ``VerdictNotes`` of all verdicts that have approved a write.
     notes: Sequence[Any] = ()
-    #: The hosts of each guarded run of the role, by its id.
-    role_runs: dict[str, list[str]] = field(default_factory=dict)
 
     @classmethod
     def read(cls) -> ReviewStore:
@@ -207,7 +203,7 @@ def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
 def begin_review(review: str) -> None:
     """Forget what an earlier run of the same playbook has found. One command can have several."""
     with ReviewStore.locked() as store:
-        store.taken_over, store.batches, store.notes, store.locked_out = [], [], (), []
+        store.taken_over, store.batches, store.notes = [], [], ()
         shutil.rmtree(_folder() / review, ignore_errors=True)
 
 

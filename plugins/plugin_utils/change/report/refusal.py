@@ -20,7 +20,7 @@ from ...common.plan_value import STATISTIC
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ...common.runtime.awx import is_awx_job
-from ...common.written import written_so_far
+from ..journal.written import written_so_far
 from ..judge.verdict import Harm, Risk, Ruling, Verdict
 from ..pin.plan_file import PLAN_AGAIN
 from .containers import container_review

@@ -17,7 +17,6 @@ from ...common.runtime.private_names import task_of
 from ...common.runtime.python import NEWER_PYTHON
 from ...common.variables.settings import Options
 from ...common.variables.variable_values import check_node_values
-from ..look.clearance import stop_if_refused
 from ..look.host_record import PACKAGES
 from ..pin.window_settings import TRIES
 from ..records.host_changes import HostChanges
@@ -71,13 +70,12 @@ def forbid_changes(role: RoleSteps, module: str, options: Options) -> None:
 def begin_role_write(role: RoleSteps) -> dict[str, Any]:
     """Return the result of ``begin_write`` for the changes that the verdict has approved."""
     enter_batch(role)
-    stop_if_refused(role.host, task_of(role.action))
     if (installed := install_packages(role)).get("failed"):
         return installed
     record = read_records(role.record.review, [role.host])[role.host]
     python = max((known.result.get(NEWER_PYTHON, "") for known in role.record.results.values()), default="")
     folder = runs.controller_directory(role.variables)
-    return {**begin_write(role, role.window, record, role.record.write.run_id, folder), "python": python,
+    return {**begin_write(role, role.window, record, folder), "python": python,
             "changed": bool(installed.get("changed"))}
 
 

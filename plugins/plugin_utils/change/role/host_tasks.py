@@ -14,12 +14,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+import ansible.constants as C
+from ansible import context
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import STOPS_ROLE
 from ....module_utils.reconcile.result import CUT_BRIDGES
+from ...common.files import once_per_run
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
 from ...common.runtime.private_names import play_id, task_of
@@ -34,19 +37,22 @@ from ...common.variables.variable_values import (
     warn_about_unused_entries,
     warn_about_window_variables,
 )
-from ...common.written import written_modules
-from ..look.clearance import forget_handled_refusal, stop_if_refused, take_refusal
-from ..look.host_record import HostRecord, ReviewStage
+from ..journal.entries import JournalStep, StepStatus, all_entries, current_entries, enter
+from ..journal.permission import untold_refusal, why_not
+from ..journal.result import ROLE, written_modules
+from ..look.clearance import StoppedError, stop_unless_allowed
+from ..look.host_record import STORED, HostRecord, ReviewStage
 from ..look.node_plan import NodePlan, check_node, plain
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_record, read_records
 from ..write.commands import Reach
 from ..write.earlier_runs import guard_problem, with_earlier_runs
+from ..write.result import begin_result
+from ..write.running_batch import with_batch_warning
 from .guarded import needs_guard
 from .plan import cluster_note, pin_problem, pins_of_role, remove_last_review
 from .playbook_uses import later_hosts, role_uses, serial_batches
-from .result import note_play
-from .rollout import GUARDED_BY_OTHERS, own_batch, plan_rollout, stop_after_lost_batch
+from .rollout import own_batch, plan_rollout
 from .steps import RoleSteps, strategy_out_of_step
 from .summary import PINNED_CHECK, RUN, add_failed_hosts, end_use, finish_earlier_uses, show_review, statistics_of
 from .uses import RecordedUse, joined_record, review_uses
@@ -75,11 +81,9 @@ class HostReview:
 
     def look(self) -> dict[str, Any]:
         """Get the results of all steps in one execution. The result tells the tasks when to judge the changes."""
-        stop_after_lost_batch(self._hosts("ansible_play_hosts_all"))
         record = self._record = HostRecord(self._host, reviews=self._record.reviews)
         record.save()
         forget_values(self._host)
-        forget_handled_refusal(self._host)
         # With nodenet_results_only, the play makes its own report from the results of the modules.
         if self._variables.is_on("nodenet_results_only"):
             return shown_as_skipped()
@@ -92,12 +96,31 @@ class HostReview:
         except (AnsibleError, ValueError):
             record.are_steps_known = False
         try:
-            return self._look(role)
+            result = self._look(role)
+        except StoppedError as error:
+            record.error = error.message
+            raise
         except (AnsibleError, *INPUT_ERRORS) as error:
             record.error = str(getattr(error, "message", error))
+            self._enter_look()
             raise
         finally:
             record.save()
+        self._enter_look()
+        return result
+
+    def _enter_look(self) -> None:
+        """Enter what the host has to do, or why it cannot. Nothing that a mere check finds is part of a result."""
+        record = self._record
+        if context.CLIARGS.get("check"):
+            return
+        known = {step: of_step.result for step, of_step in record.results.items()}
+        work = [step for step in record.steps if step != STORED and (
+            step not in known or known[step].get("changed") or known[step].get("failed"))]
+        details: dict[str, Any] = {"work": work, "error": record.error, "refused": record.is_refused}
+        if known or record.other_guard:
+            details["has_other_guard"] = bool(record.other_guard)
+        enter(JournalStep.LOOK, self._host, StepStatus.FAILED if record.error else StepStatus.PASSED, **details)
 
     def _look(self, role: RoleSteps) -> dict[str, Any]:
         record = self._record
@@ -119,10 +142,6 @@ class HostReview:
         role.look_at_steps(role.demands(is_look=True), self._is_check, self._seeks_lockouts(role), is_judged)
         results = [record.results[name].result for name in role.names() if name in record.results]
         record.has_looked = len(results) == len(role.names())
-        if record.other_guard:
-            GUARDED_BY_OTHERS.add(self._host)
-        elif results:
-            GUARDED_BY_OTHERS.discard(self._host)
         has_work = any(result.get("changed") or result.get("failed") or CUT_BRIDGES in result for result in results)
         return has_work or not record.has_looked or (role.counts_triable and record.sets_sysctls)
 
@@ -132,15 +151,28 @@ class HostReview:
 
     def _prepare(self, role: RoleSteps, has_modules: bool) -> None:
         finish_earlier_uses(play_id(self._play), waits=self._is_check)
-        stop_if_refused(self._host, task_of(self._action))
+        if role.name == "node" and not role.is_removal:
+            self._begin_result(role)
+        stop_unless_allowed(self._host, JournalStep.LOOK, task_of(self._action))
         if has_modules:
             if role.report_folder:
                 remove_last_review(role)
             elif self._is_check and role.is_pinned:
                 PINNED_CHECK.add(self._host)
             check_gate_values(role.variables, role.is_plan_given)
-            if role.name == "node" and not self._is_check and role.is_guarded:
-                note_play(role)
+
+    def _begin_result(self, role: RoleSteps) -> None:
+        """Let a command in which the role may write under a guard end with a result, also for its later plays."""
+        def begin(_path: str) -> None:
+            later = later_hosts(self._uses_so_far())
+            if later or not self._is_check:
+                begin_result(ROLE, sorted({*self._hosts("ansible_play_hosts_all"), *later}), self._variables)
+
+        if not context.CLIARGS.get("check") and role.is_guarded:
+            once_per_run(C.DEFAULT_LOCAL_TMP, f"result {self._record.review}", (), begin)
+
+    def _uses_so_far(self) -> int:
+        return sum(name.startswith(play_id(self._play)) for name in self._record.reviews)
 
     def _end_real_look(self, role: RoleSteps, judges: bool) -> dict[str, Any]:
         """Return the result of a real run's look. ``judges``: whether the host needs a verdict before it writes."""
@@ -176,6 +208,8 @@ class HostReview:
             raise
         finally:
             record.stage = ReviewStage.JOINED
+            if record.error:
+                self._enter_look()
             if self._is_check:
                 record.results, record.outlook = {}, None
             with ReviewStore.locked() as store:
@@ -188,9 +222,8 @@ class HostReview:
         """Return the running use, with what this host knows about it."""
         use = store.use(self._record.review)
         if use is None:
-            uses_so_far = sum(name.startswith(play_id(self._play)) for name in self._record.reviews)
             use = ReviewedUse(self._record.review, role.name, self._hosts("ansible_play_hosts_all"),
-                              later_hosts(uses_so_far), self._is_check and not role.is_removal,
+                              later_hosts(self._uses_so_far()), self._is_check and not role.is_removal,
                               count_beyond_limit(self._variables, task_of(self._action)))
             use.serial_batches = serial_batches() if use.is_part else []
             store.uses.append(use)
@@ -211,6 +244,7 @@ class HostReview:
             warn_about_unused_entries(role.variables)
         record.error = pin_problem(role) if role.is_pinned else ""
         if record.error:
+            record.is_refused = True
             return None
         # The entries and routes of an unchanged host matter for the changes of others, which may not be known yet.
         needs_outlook = marker_of(record.review).exists() or bool(self._reason_for_parts())
@@ -218,7 +252,7 @@ class HostReview:
         if failure and not failure.get("refused"):
             raise AnsibleActionFail(error_of(failure))
         if failure:
-            record.error = error_of(failure)
+            record.error, record.is_refused = error_of(failure), True
             return None
         return plan
 
@@ -235,13 +269,17 @@ class HostReview:
         plan = plan._replace(results=role.with_causes(*plan))
         record = plan.record(self._host, role.gate, role.window.shown_losses(self._host))
         modules = [replace(others.get(module.name, module), causes=module.causes) for module in record.modules]
-        return with_earlier_runs(role, record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster))
+        record = with_earlier_runs(role, record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster))
+        return with_batch_warning(record, role.window.settings, self._variables) if role.is_guarded else record
 
     def _earlier_record(self, role: RoleSteps) -> HostChanges:
-        if not self._is_check or role.is_removal or self._host in written_modules():
+        if not self._is_check or role.is_removal or self._has_written():
             return HostChanges(self._host)
         records = (read_record(use.name, self._host) for use in ReviewStore.read().parts)
         return joined_record(self._host, list(filter(None, records)))
+
+    def _has_written(self) -> bool:
+        return not context.CLIARGS.get("check") and self._host in written_modules(all_entries())
 
     def summarise(self) -> dict[str, Any]:
         """Judge the changes, unless the task of another host has done that. Return ``refusal``, and the statistics."""
@@ -255,12 +293,14 @@ class HostReview:
                 else:
                     self._judge_writes(store, use, records)
                 statistics = statistics_of(store)
-        return {"refusal": take_refusal(self._host), "has_batches": bool(use and use.has_batches),
-                **own_batch(self._host), **statistics}
+        entries = current_entries()
+        refusal = (untold_refusal(entries, self._host) if self._is_check
+                   else why_not(entries, self._host, JournalStep.BATCH))
+        return {"refusal": refusal, "has_batches": bool(use and use.has_batches), **own_batch(self._host), **statistics}
 
     def refuse(self) -> dict[str, Any]:
         """Fail on a host whose summary has a refusal."""
-        stop_if_refused(self._host, task_of(self._action))
+        stop_unless_allowed(self._host, JournalStep.BATCH, task_of(self._action))
         return {}
 
     def _judge_writes(self, store: ReviewStore, use: ReviewedUse, records: list[HostRecord]) -> None:
@@ -300,7 +340,7 @@ class HostReview:
         Return None if they are refused.
         """
         passed = store.passed(use.role)
-        writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules()}
+        writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules(all_entries())}
         others = sorted(writing.intersection(passed).difference(changes, RUN.failed_hosts() or ()))
         known = {host: read_records(passed[host].name, [host])[host] for host in others}
         [review] = review_uses([RecordedUse(use, {**known, **changes})], is_whole=len(role_uses()) < 2)

@@ -15,7 +15,9 @@ from ...common.report.results import error_of
 from ...common.runtime.private_names import task_of
 from ...common.variables.evaluated_once import HAS_LOOK
 from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
-from ..look.clearance import forget_handled_refusal, is_refused
+from ..journal.entries import JournalStep
+from ..journal.written import entered_step
+from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import needs_stored
 from ..records.store import marker_of
@@ -32,7 +34,6 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
     if HAS_LOOK not in variables.raw:
         # The record belongs to an earlier use of a role.
         record = HostRecord(host, reviews=record.reviews)
-        forget_handled_refusal(host)
     role = RoleSteps(action, variables, record)
     is_reviewed = is_check and record.stage == ReviewStage.OPEN
 
@@ -46,6 +47,12 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         if module in record.written:
             end_failed_attempt(variables)
             return record.written[module]
+        if is_check:
+            return run_step(options)
+        stop_unless_allowed(host, JournalStep.UNGUARDED, task_of(action))
+        return entered_step(host, module, lambda: run_step(options), title=f"{module}: ")
+
+    def run_step(options: Options) -> dict[str, Any]:
         if role.is_guarded and not is_check:
             forbid_changes(role, module, options)
         if record.stage == ReviewStage.NONE and not is_check and role.needs_verdict:
@@ -63,7 +70,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         result = run_task(task_of(action), variables, run_module, find_stored)
     except AnsibleError as error:
         # The summary names the error, also if the play ignores or rescues it.
-        record.error = "" if is_refused(host) else f"{module}: {error.message}"
+        record.error = "" if isinstance(error, StoppedError) else f"{module}: {error.message}"
         raise
     finally:
         if not is_reviewed:

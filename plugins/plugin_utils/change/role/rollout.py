@@ -12,29 +12,23 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ....module_utils.messages import printable
-from ...common.host_notes import HostNotes
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.output import show_report
 from ...common.report.values import first_of
 from ...common.runtime.private_names import hide_source, task_of
-from ..look.clearance import note_refusal, stop_if_refused
-from ..look.host_record import GuardStage, HostRecord
+from ..journal.entries import JournalStep, StepStatus, all_entries, current_entries, enter
+from ..journal.permission import first_stop
+from ..journal.result import batch_failures
+from ..look.clearance import note_refusal, note_told, stop_unless_allowed
+from ..look.host_record import HostRecord
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, read_records
 from ..write import runs
 from ..write.batches import ChangeKind
 from ..write.commands import Reach, rollback_commands
-from ..write.failure import failed_outcome
 from ..write.guarded import announce_run
-from ..write.running_batch import NEXT_CANARY, RunningBatch, batches_of, limits_of
-from ..write.trials.batch import senders_of_batch
-from ..write.trials.results import lacks_evidence
+from ..write.running_batch import RunningBatch, batches_of, limits_of, needs_canary, running_batch
 from .steps import RoleSteps
-
-#: The hosts of the running batch that are not complete. Ansible runs no task on a host that has left the play.
-_UNCONFIRMED = HostNotes("unconfirmed")
-#: The hosts on which the last look has found the guard of another run.
-GUARDED_BY_OTHERS = HostNotes("guarded-by-others")
 
 
 def plan_rollout(role: RoleSteps, store: ReviewStore, use: ReviewedUse, records: Sequence[HostRecord],
@@ -44,7 +38,7 @@ def plan_rollout(role: RoleSteps, store: ReviewStore, use: ReviewedUse, records:
     if _is_blocked(use):
         return
     waves = _assign_batches(role, store, use, writing, changes)
-    run_id = _run_of(store, [record.host for record in writing], role.window.guard_seconds(waves))
+    run_id = _run_of(writing, role.window.guard_seconds(waves))
     for record in writing:
         record.write.run_id = run_id
 
@@ -73,13 +67,11 @@ def _assign_batches(role: RoleSteps, store: ReviewStore, use: ReviewedUse, recor
 def own_batch(host: str) -> dict[str, Any]:
     """Return the result that tells the tasks of the rollout when a host is written."""
     write = HostRecord.read(host).write
-    is_due = write.batch and write.stage == GuardStage.NONE
-    return {"batch": {"title": write.title, "forks": write.forks, "is_first": write.is_first} if is_due else {}}
+    return {"batch": {"title": write.title, "forks": write.forks, "is_first": write.is_first} if write.batch else {}}
 
 
-def _choose_next_canary(role: RoleSteps) -> None:
-    """Divide the hosts that remain again, so that the first of them is written alone."""
-    show_report([NEXT_CANARY])
+def _choose_next_canary(role: RoleSteps) -> bool:
+    """Divide the hosts that remain again, so that the first of them is written alone. Return whether any remain."""
     with ReviewStore.locked() as store:
         use = store.use(role.record.review)
         records = [record for record in map(HostRecord.read, map(str, role.variables.get("ansible_play_batch")))
@@ -89,11 +81,14 @@ def _choose_next_canary(role: RoleSteps) -> None:
             _assign_batches(role, store, use, records, read_records(use.name, (record.host for record in records)))
         for record in records:
             record.save()
+    return bool(records)
 
 
 def _is_blocked(use: ReviewedUse) -> bool:
     """Refuse the run if the verdict has counted on rules that the guard of another run will undo."""
-    guarded = sorted(GUARDED_BY_OTHERS.all().keys() & {*use.hosts})
+    is_guarded = {entry.host: entry.details["has_other_guard"] for entry in all_entries()
+                  if "has_other_guard" in entry.details}
+    guarded = sorted(filter(is_guarded.get, use.hosts))
     if guarded:
         message = printable(f"The guard of another run is armed on {compact_hosts(guarded)}, so this run writes "
                             "nothing. Roll that run back, or wait until its guard expires")
@@ -102,52 +97,29 @@ def _is_blocked(use: ReviewedUse) -> bool:
     return bool(guarded)
 
 
-def _run_of(store: ReviewStore, hosts: Sequence[str], guard_seconds: int) -> str:
+def _run_of(records: Sequence[HostRecord], guard_seconds: int) -> str:
     """Return the id of the run. A node can undo only its last run, so a second use of the role on it is a new one."""
-    run_id = next(reversed(store.role_runs), "")
-    if not run_id or not {*hosts}.isdisjoint(store.role_runs[run_id]):
-        run_id = runs.new_run_id()
-    store.role_runs.setdefault(run_id, []).extend(hosts)
-    announce_run(run_id, guard_seconds, rollback_commands(
-        run_id, {host: Reach(*HostRecord.read(host).write.reach) for host in store.role_runs[run_id]}))
+    reach = {record.host: Reach(*record.write.reach) for record in records}
+    run_id, earlier = next(reversed(runs.runs_of_role().items()), ("", []))
+    if not run_id or not reach.keys().isdisjoint(earlier):
+        run_id, earlier = runs.new_run_id(), []
+    enter(JournalStep.RUN, run_id=run_id, hosts=list(reach))
+    reach.update({host: Reach(*HostRecord.read(host).write.reach) for host in earlier})
+    announce_run(run_id, guard_seconds, rollback_commands(run_id, reach))
     return run_id
 
 
 def enter_batch(role: RoleSteps) -> None:
-    """Begin the batch of a host, unless another of its hosts has done that, or an earlier batch has ended the run."""
-    write = role.record.write
+    """Begin the batch of a host, unless another of its hosts has done that. Raises ``StoppedError``."""
+    write, task = role.record.write, task_of(role.action)
+    name = f"{role.record.review} {min(write.batch)}"
     with ReviewStore.locked():
-        if role.host in _UNCONFIRMED:
-            return
-        stop_after_lost_batch(role.variables.raw["ansible_play_hosts_all"])
-        stop_if_refused(role.host, task_of(role.action))
-        RunningBatch(write.batch, write.forks).begin()
-        for host in write.batch:
-            _UNCONFIRMED.add(host)
-
-
-def leave_batch(host: str) -> None:
-    """Note that a host is confirmed and complete."""
-    _UNCONFIRMED.discard(host)
-
-
-def stop_after_lost_batch(hosts: Sequence[str]) -> str:
-    """Stop all later writes on these hosts if the last batch is not confirmed. Return the reason, if there is one."""
-    unconfirmed = sorted(_UNCONFIRMED.all())
-    if not unconfirmed:
-        return ""
-    hosts_by_reason: dict[str, list[str]] = {}
-    for record in map(HostRecord.read, unconfirmed):
-        reason = "it has left the run before its confirmation"
-        if record.write.failure:
-            outcome, message = failed_outcome(record.host, record.write)
-            record.write.outcome, reason = list(outcome), message.removeprefix(f"{record.host}: ").removesuffix(".")
-            record.save()
-        hosts_by_reason.setdefault(reason, []).append(record.host)
-    _UNCONFIRMED.clear()
-    reasons = first_of((f"{compact_hosts(failed)}: {reason}" for reason, failed in hosts_by_reason.items()), ". ")
-    note_refusal(hosts, reasons)
-    return reasons
+        if running_batch().details.get("name") != name:
+            stop_unless_allowed(role.host, JournalStep.BATCH, task)
+            RunningBatch(write.batch, write.forks).begin(write.run_id, is_canary=write.is_first, name=name)
+    write.batch = []
+    role.record.save()
+    enter(JournalStep.PREPARE, role.host, StepStatus.SENT)
 
 
 def end_batch(role: RoleSteps, is_first: bool = False) -> dict[str, Any]:
@@ -156,12 +128,18 @@ def end_batch(role: RoleSteps, is_first: bool = False) -> dict[str, Any]:
     If the play rescues or ignores the failure, later writes still stop. ``is_first``: the batches that follow can
     still change. The result says in ``needs_canary`` whether they have.
     """
-    task = task_of(role.action)
-    if reasons := stop_after_lost_batch(role.variables.raw["ansible_play_hosts_all"]):
+    task, entries = task_of(role.action), current_entries()
+    if not first_stop(entries) and (failures := batch_failures(entries)):
+        hosts_by_reason: dict[str, list[str]] = {}
+        for host, reason in failures.items():
+            hosts_by_reason.setdefault(reason, []).append(host)
+        note_told(role.host)
         hide_source(task)
-        return {"failed": True, "msg": reasons}
-    stop_if_refused(role.host, task)
-    needs_canary = is_first and lacks_evidence(senders_of_batch())
-    if needs_canary:
-        _choose_next_canary(role)
-    return {"needs_canary": needs_canary}
+        reasons = (f"{compact_hosts(hosts)}: {reason}" for reason, hosts in hosts_by_reason.items())
+        return {"failed": True, "msg": first_of(reasons, ". ")}
+    stop_unless_allowed(role.host, JournalStep.BATCH, task)
+    reason = needs_canary() if is_first else ""
+    has_new_batches = bool(reason) and _choose_next_canary(role)
+    if has_new_batches:
+        show_report([reason])
+    return {"needs_canary": has_new_batches}

@@ -20,11 +20,13 @@ from ansible.utils.display import Display
 
 from ...common.host_notes import HostNotes
 from ...common.node.role_task import take_notes
-from ...common.report import output
 from ...common.report.output import show_report
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.running_playbook import RunState, add_last_statistics
-from ...common.written import take_stranded_addresses, written_modules, written_so_far
+from ..journal.entries import all_entries, current_entries
+from ..journal.permission import JournalBatch, first_stop, untold_refusal
+from ..journal.result import written_modules
+from ..journal.written import written_so_far
 from ..look.clearance import STOPPED, note_refusal
 from ..records.host_changes import HostChanges
 from ..records.statistics import review_statistics
@@ -32,10 +34,8 @@ from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, 
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
-from ..write.armed_guards import take_descriptions
+from ..write.result import finish_result, result_statistics
 from .plan import save_review
-from .result import has_result, outcomes_of_role, show_result, statistics_of_write
-from .rollout import GUARDED_BY_OTHERS, stop_after_lost_batch
 from .uses import RecordedUse, UseReview, review_uses
 
 #: Ansible's exit code if a task has failed.
@@ -44,22 +44,22 @@ _FAILED = 2
 RUN = RunState()
 #: The hosts on which a check enforces a plan, and so makes none.
 PINNED_CHECK = HostNotes("pinned-check")
-_REFUSED_AT_END = HostNotes("refused-at-end")
 
 
-def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> bool:
-    """Judge the waiting hosts of a use, and return whether that is refused. ``waits``: other uses follow."""
+def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> None:
+    """Judge the waiting hosts of a use. ``waits``: other uses follow."""
     hosts, use.waiting = use.waiting, []
     marker_of(use.name).unlink(missing_ok=True)
     if use.is_part and context.CLIARGS.get("check"):
         store.is_summary_due, use.passed = True, hosts
-        return not waits and _show_command(store)
+        if not waits:
+            _show_command(store)
+        return
     # In a real run, the hosts of earlier parts may have been written.
     [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))])
     saved = _save(store, _of_command(store)[-1]) if use.report_folder else ([], "")
     show_review(store, review, *saved)
     use.passed, use.notes = [] if review.is_refused else hosts, VerdictNotes.of(review.fleet.verdict)
-    return review.is_refused
 
 
 def show_review(store: ReviewStore, review: UseReview, saved: Sequence[str] = (), pin: str = "") -> None:
@@ -82,7 +82,7 @@ def _refusal(review: UseReview, pin: str) -> str:
     if fleet.failed and review.is_pinned:
         return with_advice(not_as_planned(fleet.failed, RUN.unreachable_hosts()), fleet.verdict)
     message = plan_failure_message(fleet, (), pin=pin)
-    return f"{written_so_far()}. {message}" if written_modules() else message
+    return f"{written_so_far()}. {message}" if written_modules(all_entries()) else message
 
 
 def statistics_of(store: ReviewStore) -> dict[str, Any]:
@@ -107,13 +107,12 @@ def _of_command(store: ReviewStore, unreached: Sequence[str] = ()) -> list[UseRe
     return review_uses([RecordedUse(use, read_records(use.name, use.hosts)) for use in store.parts], unreached)
 
 
-def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> bool:
+def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> None:
     store.is_summary_due, store.counted = False, {}
-    *earlier, last = reviews = _of_command(store, unreached)
+    *earlier, last = _of_command(store, unreached)
     for review in earlier:
         show_review(store, review)
     show_review(store, last, *_save(store, last))
-    return any(review.is_refused for review in reviews)
 
 
 def _save(store: ReviewStore, review: UseReview) -> tuple[list[str], str]:
@@ -130,15 +129,14 @@ def _save(store: ReviewStore, review: UseReview) -> tuple[list[str], str]:
     return saved
 
 
-def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool = False) -> bool:
-    """End the uses whose last hosts never reached the role, and return whether one is refused.
+def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool = False) -> None:
+    """End the uses whose last hosts never reached the role.
 
     No task of their play can do that: ``meta: end_host``, a condition or a failure can keep all remaining hosts from
     the role. ``play``: the id of the running play, whose uses stay open. ``waits``: another use in check mode begins.
     """
     if not ReviewStore.read().uses:
-        return False
-    is_refused = False
+        return
     with ReviewStore.locked() as store:
         unreached = [host for use in store.parts[-1:] for host in use.later_hosts]
         for use in store.uses:
@@ -148,20 +146,19 @@ def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool 
                 if is_cut_short and use.is_part:
                     store.is_summary_due = True
                 else:
-                    is_refused |= end_use(store, use, waits=True)
+                    end_use(store, use, waits=True)
         if store.is_summary_due and not waits:
-            is_refused |= _show_command(store, unreached if is_cut_short else ())
-    return is_refused
+            _show_command(store, unreached if is_cut_short else ())
 
 
 def _last_statistics() -> dict[str, Any]:
     """Return the plan of a review, or the result of a write. A check that is pinned keeps the plan that it has got."""
     if not context.CLIARGS.get("check"):
-        return statistics_of_write(RUN) if has_result() else {}
+        return result_statistics(RUN)
     if PINNED_CHECK.all():
         return {}
-    if passes_on_statistics() and finish_earlier_uses(is_cut_short=bool(RUN.failed_hosts())):
-        _REFUSED_AT_END.add("")
+    if passes_on_statistics():
+        finish_earlier_uses(is_cut_short=bool(RUN.failed_hosts()))
     return review_statistics()
 
 
@@ -175,18 +172,18 @@ def finish_command() -> None:
     The processes of tasks run no functions at their exit.
     """
     try:
-        is_refused = finish_earlier_uses(is_cut_short=not RUN.has_succeeded()) or bool(_REFUSED_AT_END.all())
+        finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
         if notes := take_notes():
             show_report(notes)
+        entries = current_entries()
         # Ansible counts no failure for a host that ``meta: end_host`` has taken out of its batch.
-        is_refused |= bool(stop_after_lost_batch(())) and RUN.has_succeeded()
-        table = outcomes_of_role(RUN, RUN.has_succeeded()) if has_result() else None
-        if (table or GUARDED_BY_OTHERS.all()) and not output.printed_at_end and (guards := take_descriptions()):
-            show_report(guards)
-        if table:
-            show_result(table)
-        if stranded := take_stranded_addresses():
-            show_report(stranded, red=stranded)
+        has_lost_batch = not first_stop(entries) and RUN.has_succeeded() and bool(JournalBatch(entries).unconfirmed)
+        is_refused = has_lost_batch or bool(untold_refusal(entries))
+        last = finish_result(RUN, RUN.has_succeeded())
+        for lines in filter(None, (last.guards, last.table)):
+            show_report(list(lines))
+        if last.stranded:
+            show_report(list(last.stranded), red=last.stranded)
     except BaseException:
         # Python would print it, and keep the exit code. Ctrl-C must not pass a review either.
         _exit_with_error(f"The review could not be finished:\n{traceback.format_exc()}")

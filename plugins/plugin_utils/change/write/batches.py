@@ -4,7 +4,8 @@
 """Divides the hosts of a write into batches, for the role ``node`` and for apply. Nothing here reads a file.
 
 Twelve changing nodes with five forks and the default sizes are written as 1, 2, 5 and 4 nodes. The first one, the
-canary, is a node on which the edit can be tried. The old and the new node of a floating IP always share a batch.
+canary, is a node with rules, on which the edit can be tried. The old and the new node of a floating IP always
+share a batch.
 """
 
 from __future__ import annotations
@@ -71,11 +72,13 @@ def plan_batches(hosts: Sequence[str], records: Mapping[str, HostChanges], moves
     """
     kinds = {host: ChangeKind.of(records.get(host)) for host in hosts}
 
-    def suitability(group: Sequence[str]) -> tuple[int, bool, int]:
-        triable = max(records[host].joint.triable if host in records else 0 for host in group)
-        return min(kinds[host] for host in group), len(group) > 1, -triable
+    def suitability(group: Sequence[str]) -> tuple[int, bool, bool, int]:
+        joints = [records[host].joint for host in group if host in records]
+        is_new = any(joint.paths and joint.paths.is_first_write for joint in joints)
+        triable = max((joint.triable for joint in joints), default=0)
+        return min(kinds[host] for host in group), is_new, len(group) > 1, -triable
 
-    groups = sorted(_groups(hosts, moves), key=lambda group: all(kinds[host] == ChangeKind.NOTHING for host in group))
+    groups = sorted(groups_of(hosts, moves), key=lambda group: all(kinds[host] == ChangeKind.NOTHING for host in group))
     if groups and not written:
         canary = min(groups, key=suitability)
         groups = [canary, *(group for group in groups if group is not canary)]
@@ -87,7 +90,7 @@ def plan_batches(hosts: Sequence[str], records: Mapping[str, HostChanges], moves
     return batches
 
 
-def _groups(hosts: Sequence[str], moves: Iterable[Collection[str]]) -> list[list[str]]:
+def groups_of(hosts: Sequence[str], moves: Iterable[Collection[str]]) -> list[list[str]]:
     """Return the hosts that must be written together, in the order of their first hosts."""
     partners = {host: {host} for host in hosts}
     for move in moves:
@@ -103,3 +106,8 @@ def oversized_batches(batches: Sequence[Sequence[str]], limits: BatchLimits, wri
     """Return the batches that floating IPs have made larger than the user has asked for."""
     return [batch for position, batch in enumerate(batches, written)
             if limits.is_given and len(batch) > limits.size(position)]
+
+
+def all_at_once(limits: BatchLimits) -> bool:
+    """Return whether the sizes that the user has set leave several hosts without a canary."""
+    return limits.is_given and 1 < limits.total <= limits.size(0)

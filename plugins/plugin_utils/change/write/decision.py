@@ -29,8 +29,6 @@ def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, d
         verdict = judge_alone(record, modules.variables.get("ansible_play_hosts_all"))
         with ReviewStore.locked() as store:
             store.note_verdict(VerdictNotes.of(verdict))
-            if locks_out and verdict.refused:
-                store.locked_out.append(modules.host)
         if verdict.refused:
             failure = refused_task(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
     if not failure:

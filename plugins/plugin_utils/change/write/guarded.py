@@ -28,9 +28,12 @@ from ...common.report.output import show
 from ...common.report.results import UNREACHABLE, error_of
 from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import connection_of, hide_source, task_of
+from ...common.runtime.task_result import shown_as_skipped
 from ...common.variables.settings import Options
+from ..journal.entries import JournalStep, StepStatus, current_entries
+from ..journal.permission import JournalBatch, why_not
 from ..look.connection import reconnect
-from ..look.host_record import PACKAGES, GuardStage
+from ..look.host_record import PACKAGES
 from ..look.host_steps import GUARD, PERSISTENCE
 from ..look.modules import Demands, NodeModules, failure_of, task_result
 from ..look.node_plan import refused_task
@@ -41,8 +44,7 @@ from . import runs
 from .armed_guards import noting_guard, user_and_host
 from .batches import ChangeKind
 from .earlier_runs import marks_of
-from .failure import describe_failure
-from .running_batch import LEAST_SECONDS, RunningBatch
+from .running_batch import LEAST_SECONDS, RunningBatch, enter_of_batch, running_batch
 from .trials.steps import problem_after_write, problem_before_write, try_before
 
 #: The part of a wave's time that each sender gets. Writers send at the same time, and the others one by one.
@@ -71,27 +73,29 @@ def install_packages(modules: NodeModules) -> dict[str, Any]:
     return installed
 
 
-def begin_write(modules: NodeModules, window: Window, record: HostChanges, run_id: str, folder: str) -> dict[str, Any]:
+def begin_write(modules: NodeModules, window: Window, record: HostChanges, folder: str) -> dict[str, Any]:
     """Try the connections of an approved host, and return what the tasks of its write need.
 
     ``folder``: where the controller notes the run.
     """
     changes = [module.name for module in record.modules if module.changed]
     is_real = bool(changes or record.sets_sysctls) and not task_of(modules.action).check_mode
-    write, batch, start = modules.record.write, RunningBatch.read(), time.monotonic()
-    write.run_id, write.marks = run_id, marks_of(record.modules)
-    write.has_trials = is_real and window.tries_connections and ChangeKind.of(record) < ChangeKind.NO_RULES
-    write.has_probes = is_real and bool(window.probes or window.probe_tasks)
-    modules.record.save()
+    begun, start = running_batch(), time.monotonic()
+    batch, writes, is_guarded = RunningBatch.of(begun), bool(changes) or is_real, is_real and window.has_guard
+    has_trials = is_real and window.tries_connections and ChangeKind.of(record) < ChangeKind.NO_RULES
+    probes, probe_tasks = (window.probes, window.probe_tasks) if is_real else ([], "")
     seconds = max(LEAST_SECONDS, window.guard_seconds(batch.waves) / batch.waves * _SHARE_OF_GUARD)
-    if write.has_trials and (error := try_before(modules, window, record, seconds)):
+    if has_trials and (error := try_before(modules, window, record, seconds)):
         return {"failed": True, "msg": f"the connections cannot be tried: {error}"}
-    if is_real and window.has_guard:
+    if is_guarded:
         # The write plans again, as the look did, and the connections are repeated after it.
         batch.warn_if_too_slow(window, modules.record.seconds + time.monotonic() - start)
-        _note_run(folder, run_id, modules.host)
-    return {"changes": changes, "probes": window.probes, "probe_tasks": window.probe_tasks,
-            "writes": bool(changes) or is_real, "has_probes": write.has_probes, "has_trials": write.has_trials}
+        _note_run(folder, begun.details["run_id"], modules.host)
+    enter_of_batch(JournalStep.PREPARE, modules.host, writes=writes, is_guarded=is_guarded, has_trials=has_trials,
+                   checks=len(probes) + bool(probe_tasks) + has_trials, marks=marks_of(record.modules),
+                   reach=modules.record.write.reach)
+    return {"changes": changes, "probes": probes, "probe_tasks": probe_tasks, "writes": writes,
+            "has_trials": has_trials, "has_partner": modules.host in begun.details["partners"]}
 
 
 def _note_run(folder: str, run_id: str, host: str) -> None:
@@ -108,36 +112,43 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
     So no guard runs while its node waits for the others of the batch. The record keeps the result of each step.
     ``plans``: see ``HostSteps.write``.
     """
-    record, write = modules.record, modules.record.write
-    if write.has_trials and (refusal := refused_task(problem_before_write())):
+    record, entries = modules.record, current_entries()
+    batch = JournalBatch(entries)
+    if reason := why_not(entries, modules.host, JournalStep.WRITE):
+        return {"failed": True, "msg": reason, "is_held_back": True}
+    if _has_trials(batch) and (refusal := refused_task(problem_before_write())):
         return refusal
-    seconds, start = window.guard_seconds(RunningBatch.read().waves), time.monotonic()
+    seconds, start = window.guard_seconds(RunningBatch.of(batch).waves), time.monotonic()
     results: _Results = {}
-    is_check = bool(task_of(modules.action).check_mode)
-    demands = Demands(is_judged_later=False, guard=write.run_id if window.has_guard else "",
-                      is_pinned=bool(window.plan_name))
+    run_id, is_guarded = batch.details["run_id"], batch.members[modules.host].details["is_guarded"]
+    demands = Demands(is_judged_later=False, guard=run_id if window.has_guard else "", is_pinned=bool(window.plan_name))
     try:
         steps = _guarded_steps(modules, demands)
         if window.has_guard:
             arming = {"state": "armed", "timeout": seconds, "controller": user_and_host(), **agent_arguments()}
-            steps = {GUARD: _guard_options(modules, arming), **steps}
+            steps = {GUARD: _guard_options(modules, run_id, arming), **steps}
+        enter_of_batch(JournalStep.WRITE, modules.host, StepStatus.SENT, may_be_armed=is_guarded)
         failure = _run_steps(modules, steps, results, plans)
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     # If the answer of the node is lost, it may have armed the guard.
     may_be_armed = not results[GUARD].get("failed") if GUARD in results else modules.steps.has_reached_node
-    if window.has_guard and may_be_armed:
-        write.stage = GuardStage.ARMED
     result = _task_result(modules, results, failure)
+    enter_of_batch(JournalStep.WRITE, modules.host, StepStatus.FAILED if failure else StepStatus.PASSED,
+                   may_be_armed=is_guarded and may_be_armed, changes=_changes_in(results)["changes"])
     record.forget_results()
     record.written.update({} if failure else {**result.get("modules", {}), **_of_other_steps(results)})
     record.save()
     if not failure:
-        if window.has_guard and not is_check:
+        if is_guarded:
             note_guard(modules.host, start, float(seconds))
         # The next task then proves that new connections work.
         reconnect(connection_of(modules.action))
     return result
+
+
+def _has_trials(batch: JournalBatch) -> bool:
+    return any(member.details.get("has_trials") for member in batch.members.values())
 
 
 def _guarded_steps(modules: NodeModules, demands: Demands) -> dict[str, Options]:
@@ -155,9 +166,8 @@ def _guarded_steps(modules: NodeModules, demands: Demands) -> dict[str, Options]
     return options
 
 
-def _guard_options(modules: NodeModules, arguments: Mapping[str, Any]) -> Options:
-    return Options({**arguments, "run_id": modules.record.write.run_id,
-                    "state_dir": modules.variables.read("node_state_dir")},
+def _guard_options(modules: NodeModules, run_id: str, arguments: Mapping[str, Any]) -> Options:
+    return Options({**arguments, "run_id": run_id, "state_dir": modules.variables.read("node_state_dir")},
                    {"state_dir": "node_state_dir", "timeout": GUARD_TIMEOUT})
 
 
@@ -212,46 +222,39 @@ def _changes_in(results: _Results) -> dict[str, Any]:
 
 
 def confirm_write(modules: NodeModules) -> dict[str, Any]:
-    """Keep the new rules of a node, unless the trials of its batch speak against that.
+    """Keep the new rules of a node, unless another host or the trials of its batch speak against that.
 
     The same execution installs what restores the rules, so a node is complete even if a later batch ends the run.
     """
-    record, task = modules.record, task_of(modules.action)
-    if record.write.has_trials and (problem := problem_after_write(modules.action, modules.variables)):
+    record, task, entries = modules.record, task_of(modules.action), current_entries()
+    batch = JournalBatch(entries)
+    member = batch.members[modules.host]
+    if not member.details["is_guarded"]:
+        return shown_as_skipped()
+    if problem := why_not(entries, modules.host, JournalStep.CONFIRM) or (
+            _has_trials(batch) and problem_after_write(modules.action, modules.variables)):
         hide_source(task)
         return {"failed": True, "msg": problem}
-    steps = {GUARD: _guard_options(modules, {"state": "confirmed"}),
+    steps = {GUARD: _guard_options(modules, batch.details["run_id"], {"state": "confirmed"}),
              **modules.steps.guesses([PERSISTENCE] if PERSISTENCE in record.steps else [])}
     results: _Results = {}
+    enter_of_batch(JournalStep.CONFIRM, modules.host, StepStatus.SENT, is_confirming=True)
     try:
         # The write has closed the connection before. Each further one counts if the node limits its logins.
-        if record.write.has_probes:
+        if member.details["checks"] > member.details["has_trials"]:
             reconnect(connection_of(modules.action))
         failure = _run_steps(modules, steps, results)
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     if GUARD in results and not results[GUARD].get("failed"):
-        record.write.stage, record.write.wrote = GuardStage.CONFIRMED, results[GUARD].get("wrote", [RULES])
-    elif not failure.get("unreachable_node"):
-        failure["msg"] = f"{task.name}: {failure['msg'].removeprefix(f'{GUARD}: ')}"
+        enter_of_batch(JournalStep.CONFIRM, modules.host, wrote=results[GUARD].get("wrote", [RULES]))
+    else:
+        # Without an answer, the node may have confirmed.
+        enter_of_batch(JournalStep.CONFIRM, modules.host, StepStatus.FAILED, is_confirming=GUARD not in results)
+        if not failure.get("unreachable_node"):
+            failure["msg"] = f"{task.name}: {failure['msg'].removeprefix(f'{GUARD}: ')}"
     record.forget_results()
     record.written.update({} if failure else _of_other_steps(results))
     record.save()
     result = _task_result(modules, results, failure)
     return result if failure else {**result, "changed": results[GUARD]["changed"], "diff": []}
-
-
-def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, Any]:
-    """Roll back a host on which a task has failed. The end of its batch reports the first error, so this never fails.
-
-    ``failure``: the name, the action and the result of that task.
-    """
-    record, write = modules.record, modules.record.write
-    write.failure, record.written = describe_failure(failure), {}
-    result: dict[str, Any] = {"not_armed": True}
-    if write.stage == GuardStage.ARMED:
-        result = modules.guard({"state": "rolled_back", "run_id": write.run_id})
-    write.rollback = {key: value for key, value in result.items() if key != "diff"}
-    record.save()
-    shown = {key: value for key, value in result.items() if key in ("changed", "diff", "warnings")}
-    return {**shown, "tries_again": write.has_trials and write.stage == GuardStage.ARMED}

@@ -16,21 +16,26 @@ from typing import Any, NamedTuple
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
-from ...common.host_notes import HostNotes
 from ...common.report.host_ranges import compact_hosts
+from ...common.runtime.running_playbook import running_play_id
 from ...common.variables.settings import Variables
+from ..journal.entries import JournalStep, StepStatus, current_entries, enter
+from ..journal.permission import JournalBatch
+from ..journal.result import is_milestone
 from ..pin.window import Window
-from ..pin.window_settings import GUARD_TIMEOUT, SERIAL
+from ..pin.window_settings import GUARD_TIMEOUT, SERIAL, WindowSettings
 from ..records.host_changes import HostChanges
+from ..records.store import ReviewStore
 from ..report.entries import counted_as
-from .batches import BatchLimits, oversized_batches, plan_batches
-from .trials.batch import put_senders_aside
+from .batches import BatchLimits, all_at_once, groups_of, oversized_batches, plan_batches
+from .result import save_running_result
+from .trials.batch import put_senders_aside, senders_of_batch
+from .trials.results import had_no_connection, lacks_evidence
 
-_RUNNING = HostNotes("running-batch")
 #: A sender gets at least so many seconds for its connections, so a wave can take as long.
 LEAST_SECONDS = 16
-NEXT_CANARY = ("The source pods of an expectation have ended during the last write, so it has shown nothing. The next "
-               "node is a canary again")
+#: A new cluster has no node on which a connection works before the write, and must not be written one by one.
+_MOST_CANARIES = 3
 
 
 class RunningBatch(NamedTuple):
@@ -40,14 +45,18 @@ class RunningBatch(NamedTuple):
     forks: int = 1
 
     @classmethod
-    def read(cls) -> RunningBatch:
-        """Return the batch that has begun last."""
-        return cls(*json.loads(_RUNNING.get("") or "[]"))
+    def of(cls, batch: JournalBatch) -> RunningBatch:
+        """Return the hosts and forks of a batch in the journal."""
+        return cls(batch.details["hosts"], batch.details["forks"])
 
-    def begin(self) -> None:
-        """Make this the running batch."""
+    def begin(self, run_id: str, is_canary: bool, name: str = "") -> None:
+        """Make this the running batch. ``name``: tells it from the batch before it."""
+        moves, earlier = ReviewStore.read().verdict_notes.moves.values(), running_batch().details
+        partners = {host: group for group in groups_of(self.hosts, moves) for host in group if len(group) > 1}
+        canaries = earlier.get("canaries", 0) + 1 if is_canary and needs_canary() else int(is_canary)
         put_senders_aside()
-        _RUNNING.add("", json.dumps(self))
+        enter_of_batch(JournalStep.BATCH, hosts=self.hosts, forks=self.forks, run_id=run_id, name=name,
+                       partners=partners, canaries=canaries, play=running_play_id())
 
     @property
     def waves(self) -> int:
@@ -66,6 +75,30 @@ class RunningBatch(NamedTuple):
             text += (f" for a batch of {len(self.hosts)} nodes, which takes {self.waves} turns with "
                      f"{counted_as(self.forks, 'fork', 'forks')}. Raise it or --forks, lower {SERIAL}, or remove it")
         Display().warning(f"{text}. A node that is not confirmed in time is rolled back")
+
+
+def running_batch() -> JournalBatch:
+    """Return the batch that has begun last."""
+    return JournalBatch(current_entries())
+
+
+def enter_of_batch(step: JournalStep, host: str = "", status: StepStatus = StepStatus.PASSED, **details: Any) -> None:
+    """Add an entry of the running batch, and save the result if the saved one is no longer enough."""
+    enter(step, host, status, **details)
+    if status != StepStatus.SENT and is_milestone(current_entries(), step):
+        save_running_result()
+
+
+def needs_canary() -> str:
+    """Return why the node after the last batch is written alone; an empty text if it is not."""
+    senders = senders_of_batch()
+    if lacks_evidence(senders):
+        reason = "The source pods of an expectation have ended during the last write"
+    elif 0 < running_batch().details.get("canaries", 0) < _MOST_CANARIES and had_no_connection(senders):
+        reason = "No connection has worked on the canary before its write"
+    else:
+        return ""
+    return f"{reason}, so it has shown nothing. The next node is a canary again"
 
 
 def forks_of(variables: Variables, task: Any) -> int:
@@ -88,3 +121,13 @@ def limits_of(window: Window, variables: Variables, task: Any) -> BatchLimits:
     """Return the limits for the play of a task."""
     return BatchLimits(window.batches, SERIAL in window.settings.given, forks_of(variables, task),
                        len(variables.raw["ansible_play_hosts_all"]))
+
+
+def with_batch_warning(record: HostChanges, settings: WindowSettings, variables: Variables) -> HostChanges:
+    """Return the record of a host, with a warning if its write would have no canary."""
+    limits = BatchLimits(settings.values.get(SERIAL) or [], SERIAL in settings.given, 1,
+                         len(variables.raw["ansible_play_hosts_all"]))
+    if not (all_at_once(limits) and any(module.changed for module in record.modules)):
+        return record
+    return record._replace(warnings=[*record.warnings, f"{SERIAL} is {json.dumps(limits.sizes)}, so all nodes are "
+                                     "written at once, without a canary. Remove it to get the default batches"])

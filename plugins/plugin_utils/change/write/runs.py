@@ -33,7 +33,7 @@ from ...common.files import write_private
 from ...common.report.host_ranges import compact_hosts
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
-from ..records.store import ReviewStore
+from ..journal.entries import JournalStep, all_entries
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"
@@ -128,6 +128,15 @@ def last_run_on(folder: str, hosts: Collection[str]) -> str:
         raise StateError(f"{path} is damaged: {error!r}. Remove it") from None
 
 
+def runs_of_role() -> dict[str, list[str]]:
+    """Return the hosts of each run that the role has named in this command, the oldest run first."""
+    hosts_by_run: dict[str, list[str]] = {}
+    for entry in all_entries():
+        if entry.step == JournalStep.RUN:
+            hosts_by_run.setdefault(entry.details["run_id"], []).extend(entry.details["hosts"])
+    return hosts_by_run
+
+
 def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the result of a role's task. If it fails or has a refusal in a real run, note a failed attempt."""
     result: dict[str, Any] = {"failed": True}
@@ -137,7 +146,7 @@ def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]])
     finally:
         if (result.get("failed") or result.get("refusal")) and not variables.raw.get("ansible_check_mode"):
             # A rollback must undo the batches that a guarded run has confirmed, so the attempt begins with that run.
-            began = max(map(_time_in, ReviewStore.read().role_runs), default=time.time())
+            began = max(map(_time_in, runs_of_role()), default=time.time())
             note_attempt(attempts_directory(variables, may_create_default=False),
                          [str(variables.raw["inventory_hostname"])], FailedAttempt("role", began))
 

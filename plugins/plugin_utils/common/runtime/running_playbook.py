@@ -12,13 +12,16 @@ from __future__ import annotations
 
 import traceback
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ansible.executor.playbook_executor import PlaybookExecutor
+from ansible.executor.task_queue_manager import TaskQueueManager
 from ansible.plugins.loader import callback_loader
 
 from ..files import COLLECTION
+from .private_names import play_id
 
 PLAYBOOKS = COLLECTION / "playbooks"
 
@@ -69,6 +72,24 @@ class RunState:
         if self._counts is None:
             return None
         return {host for host, count in self._counts.failures.items() if count} | self.unreachable_hosts()
+
+
+def running_play_id() -> str:
+    """Return the result of ``play_id`` for the running play; an empty text if there is none."""
+    playbook = running_playbook()
+    return play_id(playbook.play) if playbook else ""
+
+
+def pending_handlers() -> dict[str, list[str]]:
+    """Return the hosts that wait for each handler of the running play, unless it also runs them after a failure."""
+    hosts: dict[str, list[str]] = {}
+    with suppress(StopIteration, KeyError, AttributeError):
+        names = next(frame.f_locals for frame, _line in traceback.walk_stack(None)
+                     if frame.f_code is TaskQueueManager.run.__code__)
+        for host, state in () if names["new_play"].force_handlers else names["iterator"].host_states.items():
+            for handler in state.handler_notifications:
+                hosts.setdefault(str(handler), []).append(str(host))
+    return hosts
 
 
 def _executor_variables() -> Mapping[str, Any]:

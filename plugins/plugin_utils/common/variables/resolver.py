@@ -144,6 +144,9 @@ def _list(name: str, value: Any) -> list[Any]:
     if name == _FROM_SURVEY and isinstance(value, str) and not value.lstrip().startswith("["):
         lines = [line.strip().removesuffix(",") for line in value.splitlines() if line.strip()]
         value = ",".join(lines) if lines else []
+    if name == "nodenet_serial" and isinstance(value, str) and not value.replace(",", "").strip():
+        # The usual advice, an empty list, would write all nodes at once.
+        raise ValueError(f"{name}: {str(value)!r} is not a list. Give it sizes such as 1,20%, or remove it")
     try:
         items = check_type_list(given_arguments({name: {"type": "list"}}, {name: value})[name])
     except TypeError:

@@ -17,16 +17,25 @@
       tags: [always]
 
     - name: Change the rules
-      ansible.builtin.import_tasks: write.yml
+      ansible.builtin.import_tasks: tried_write.yml
   rescue:
     - name: Roll back
       ansible.builtin.import_tasks: roll_back.yml
+
+- name: Take back a node whose floating IP has not arrived on the other one
+  metal.nodenet.change_step:
+    step: take_back
+  when: fleet_decision.has_partner | default(false)
+  run_once: "{{ not fleet_batch.has_partners | default(true) }}"  # noqa: run-once[task]
+  vars:
+    fleet_applying: true
+  tags: [always]
 
 - name: Stop unless the batch is confirmed
   metal.nodenet.change_step:
     step: end_batch
     arguments:
       is_first: "{{ node_review_ended.batch.is_first }}"
-  register: fleet_batch_ended
+  register: fleet_batch
   run_once: true  # noqa: run-once[task]
   tags: [always]

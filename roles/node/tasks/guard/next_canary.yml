@@ -6,6 +6,6 @@
   register: node_review_ended
   tags: [always]
 
-- name: Write the new batches
-  ansible.builtin.include_tasks: rollout.yml
+- name: Write the next canary
+  ansible.builtin.include_tasks: canary.yml
   tags: [always]

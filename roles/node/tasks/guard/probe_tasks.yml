@@ -1,4 +1,7 @@
 ---
+- name: Run the probes first
+  ansible.builtin.import_tasks: probes.yml
+
 - name: Use the newer Python that the modules have needed
   ansible.builtin.set_fact:
     ansible_python_interpreter: "{{ fleet_decision.python }}"
@@ -11,4 +14,9 @@
     file: "{{ fleet_decision.probe_tasks | default('') }}"
     apply:
       tags: [always]
+  tags: [always]
+
+- name: Note that the probe tasks have passed
+  metal.nodenet.change_step:
+    step: checked
   tags: [always]

@@ -5,20 +5,15 @@
     step: probe
     arguments:
       probe: "{{ nodenet_probe }}"
-      kind: "{{ fleet_probe.kind }}"
+      kind: "{{ fleet_item.kind }}"
   delegate_to: "{{ 'localhost' if nodenet_probe.from | default('node') == 'controller' else omit }}"
-  become: "{{ fleet_probe.kind == 'command' and nodenet_probe.from | default('node') == 'node' }}"
+  become: "{{ fleet_item.kind == 'command' and nodenet_probe.from | default('node') == 'node' }}"
   loop: "{{ fleet_decision.probes }}"
   loop_control:
-    loop_var: fleet_probe
+    loop_var: fleet_item
     label: "{{ nodenet_probe.name }}"
     break_when: fleet_probed is failed
   vars:
-    nodenet_probe: "{{ nodenet_probes[fleet_probe.position] }}"
+    nodenet_probe: "{{ nodenet_probes[fleet_item.position] }}"
   register: fleet_probed
-  tags: [always]
-
-- name: Run the probe tasks
-  ansible.builtin.include_tasks: probe_tasks.yml
-  when: fleet_decision.probe_tasks | length > 0
   tags: [always]

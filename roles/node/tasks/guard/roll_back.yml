@@ -8,10 +8,10 @@
         name: "{{ ansible_failed_task.name }}"
         action: "{{ ansible_failed_task.action }}"
         result: "{{ ansible_failed_result }}"
-  register: fleet_rollback
+  register: fleet_written
   tags: [always]
 
 - name: Find out whether the rollback has helped
   ansible.builtin.include_tasks: try_again.yml
-  when: fleet_rollback.tries_again
+  when: fleet_written.tries_again
   tags: [always]

@@ -9,5 +9,3 @@
 
 - name: Let the other senders try again
   ansible.builtin.import_tasks: try_others.yml
-  vars:
-    fleet_phase: again

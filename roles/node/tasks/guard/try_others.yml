@@ -4,13 +4,12 @@
   metal.nodenet.change_step:
     step: try_other
     arguments:
-      host: "{{ fleet_sender }}"
-      phase: "{{ fleet_phase }}"
-  delegate_to: "{{ fleet_sender or omit }}"
-  loop: "{{ fleet_senders.hosts | default([]) }}"
+      host: "{{ fleet_item }}"
+  delegate_to: "{{ fleet_item or omit }}"
+  loop: "{{ fleet_batch.hosts | default([]) }}"
   loop_control:
-    loop_var: fleet_sender
-    label: "{{ fleet_sender or 'the controller' }}"
+    loop_var: fleet_item
+    label: "{{ fleet_item or 'the controller' }}"
   run_once: true  # noqa: run-once[task]
   ignore_errors: true  # noqa: ignore-errors
   ignore_unreachable: true

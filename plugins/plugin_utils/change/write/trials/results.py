@@ -55,8 +55,6 @@ class TriedState(TextEnum):
 
 def why_not_writable(senders: Sequence[SenderTrials]) -> str:
     """Return why the batch must not be written; empty if it may."""
-    if failed := [sender.host for sender in senders if sender.kind == SenderKind.WRITER and sender.error]:
-        return f"{compact_hosts(failed)} has failed in the same batch"
     trying = [sender for sender in senders if any(not trial.before.gap for trial in sender.order.trials)]
     if any(sender.kind != SenderKind.WRITER for sender in trying):
         return ""
@@ -74,16 +72,8 @@ def why_not_confirmed(senders: Sequence[SenderTrials]) -> str:
               for sender, trial in _trials(senders) if trial.after and trial.is_broken]
     if broken:
         return first_of(broken, "; ")
-    if failed := failed_writers(senders):
-        return f"{compact_hosts(failed)} has failed in the same batch"
     return first_of((f"{sender.name} could not try its connections after the write: {reason}"
                      for sender, trial in _trials(senders) if (reason := _why_unrepeated(sender, trial))), ". ")
-
-
-def failed_writers(senders: Sequence[SenderTrials]) -> list[str]:
-    """Return the hosts that have not got to the end of their trials."""
-    return [sender.host for sender in senders
-            if sender.kind == SenderKind.WRITER and TrialPhase.AFTER not in sender.phases]
 
 
 def _why_unrepeated(sender: SenderTrials, trial: ExpectedTrial) -> str:
@@ -144,6 +134,16 @@ def lacks_evidence(senders: Sequence[SenderTrials]) -> bool:
     trials = [trial for sender, trial in _trials(senders) if sender.kind == SenderKind.WRITER and trial.has_worked]
     shown = {trial.entry for trial in trials if trial.after and trial.after.worked}
     return any(trial.after == NO_CLIENT_LEFT and trial.entry not in shown for trial in trials)
+
+
+def had_no_connection(senders: Sequence[SenderTrials]) -> bool:
+    """Return whether a batch had trials, but none that its write could break.
+
+    The connections of others count only if its hosts have none of their own: they may pass a node that has no rules.
+    """
+    trials = list(_trials(senders))
+    own = [trial for sender, trial in trials if sender.kind == SenderKind.WRITER and trial.has_client]
+    return bool(trials) and not any(trial.has_worked for trial in own or [trial for _sender, trial in trials])
 
 
 @dataclass

@@ -36,6 +36,8 @@ from ....common.runtime.templating import evaluate
 from ....common.variables.expect_variables import requested_entry
 from ....common.variables.host_variables import variables_by_host
 from ....common.variables.settings import KUBE_PROXY, Variables
+from ...journal.entries import JournalStep, current_entries, enter
+from ...journal.permission import JournalBatch
 from ...look.connection import server_of
 from ...look.exported_pods import pool_networks_in
 from ...look.host_steps import with_cached_cluster
@@ -46,7 +48,7 @@ from ...pin.window import Window
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
 from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch
-from .results import failed_writers, why_not_confirmed, why_not_writable, with_earlier_results, without_ended_pods
+from .results import effect_of_rollback, why_not_confirmed, why_not_writable, with_earlier_results, without_ended_pods
 from .traced import entries_with_new_source, unchanged_entries
 from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
 
@@ -157,7 +159,16 @@ def try_connections(action: Any, variables: Variables, host: str, phase: str) ->
         sender = with_earlier_results(sender, all_senders())
     sender = run_phase(action, variables, sender, phase)
     sender.save()
+    if phase == TrialPhase.AGAIN:
+        note_effect()
     return sender.error
+
+
+def note_effect() -> None:
+    """Enter whether the broken connections work again, as far as that is known."""
+    with ReviewStore.locked():
+        if text := effect_of_rollback(senders_of_batch()):
+            enter(JournalStep.EFFECT, text=text)
 
 
 def _is_lost() -> bool:
@@ -165,7 +176,7 @@ def _is_lost() -> bool:
     senders = senders_of_batch()
     is_certain = any(trial.is_broken and not trial.target.service
                      for sender in senders for trial in sender.order.trials)
-    return bool(failed_writers(senders)) or is_certain
+    return is_certain or not all(member.is_checked for member in JournalBatch(current_entries()).members.values())
 
 
 def run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: str) -> SenderTrials:
@@ -224,7 +235,8 @@ def problem_after_write(action: Any, variables: Variables) -> str:
         services = sorted({trial.target.service for sender in senders for trial in sender.order.trials
                            if trial.is_broken and trial.target.service})
         if services:
-            request, endpoints = read_sender(str(variables.raw["inventory_hostname"])).request, None
+            writers = {sender.host: sender.request for sender in senders if sender.kind == SenderKind.WRITER}
+            request, endpoints = writers.get(variables.raw["inventory_hostname"]) or writers[min(writers)], None
             # If the follower cannot say what the cluster has now, each failure counts.
             with suppress(AnsibleError):
                 endpoints = plain(_on_node(action, variables, services=services, expectations=request)["endpoints"])

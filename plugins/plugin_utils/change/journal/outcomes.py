@@ -1,17 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Collects what apply, rollback or remove did on each host, and formats it as a table."""
+"""The outcomes that a host can have, and their table."""
 
 from __future__ import annotations
 
 import textwrap
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.results import error_of
 from ...common.runtime.task_result import masked
 
 CHANGED = "changed"
@@ -24,6 +23,8 @@ UNREACHABLE = "unreachable"
 INTERRUPTED = "interrupted"
 NOT_REACHED = "not reached"
 _ORDER = (CHANGED, UNCHANGED, ROLLED_BACK, UNCONFIRMED, REFUSED, FAILED, UNREACHABLE, INTERRUPTED, NOT_REACHED)
+#: After these, the same command can go on where this one has stopped.
+UNFINISHED = (FAILED, UNREACHABLE, INTERRUPTED)
 _MAX_NODES_WIDTH = 30
 _MIN_DETAILS_WIDTH = 40
 
@@ -38,44 +39,11 @@ class Outcome(NamedTuple):
 WITHOUT_RULES = Outcome(CHANGED, "no rules; packages, sysctls or files")
 
 
-class Outcomes:
-    """Follows the results of all tasks. Ansible runs no task on a host that it has lost, so no task can do this."""
+class OutcomeTable:
+    """One row for the hosts with the same outcome."""
 
-    def __init__(self, hosts: Sequence[str], check_mode: bool) -> None:
-        self._outcomes = dict.fromkeys(hosts, Outcome(NOT_REACHED))
-        self._open = set(hosts)
-        self._changed: set[str] = set()
-        self._check_mode = check_mode
-
-    def task_ended(self, host: str, result: Mapping[str, Any], failure: str = "") -> None:
-        """Record a task on one host. ``failure``: ``FAILED``, ``UNREACHABLE``, or empty."""
-        if host not in self._open:
-            return
-        if failure:
-            self._outcomes[host] = Outcome(failure, error_of({**result, "failed": True}))
-        elif result.get("changed"):
-            self._changed.add(host)
-            if self._outcomes[host].result == NOT_REACHED:
-                self._outcomes[host] = Outcome(INTERRUPTED, "the run stopped before this node was complete")
-
-    def host_ended(self, host: str, outcome: Outcome) -> None:
-        """Record the end of a host. Its outcome tells only about rules, so other changes are added."""
-        if outcome.result == UNCHANGED and host in self._changed:
-            outcome = Outcome(CHANGED, "; ".join(filter(None, [WITHOUT_RULES.details, outcome.details])))
-        self._outcomes[host] = outcome
-        self._open.discard(host)
-
-    def run_stopped(self, result: Mapping[str, Any]) -> None:
-        """Record the failure of a task that runs once for all hosts."""
-        for outcome, details, hosts in result.get("outcomes", ()):
-            self._outcomes.update(dict.fromkeys(hosts, Outcome(outcome, details)))
-        if "outcomes" not in result:
-            self._outcomes.update(dict.fromkeys(self._open, Outcome(NOT_REACHED, error_of({**result, "failed": True}))))
-
-    @property
-    def by_host(self) -> Mapping[str, Outcome]:
-        """The outcome of each host so far."""
-        return self._outcomes
+    def __init__(self, by_host: Mapping[str, Outcome], check_mode: bool) -> None:
+        self._outcomes, self._check_mode = by_host, check_mode
 
     def rows(self) -> list[tuple[str, str, str]]:
         """Return the header, and one row for the hosts with the same outcome."""

@@ -1,0 +1,232 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Computes the result of a command from its journal. Nothing here reads a file.
+
+Without an entry ``ENDED``, the result is the one that a killed controller leaves. It stays true up to the next entry
+for which :func:`is_milestone` holds.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ....module_utils.agent.commit_confirm.writes import has_undo
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.values import first_of
+from . import outcomes
+from .entries import JournalEntry, JournalStep
+from .outcomes import Outcome
+from .permission import JournalBatch, first_stop, why_not
+from .progress import PLAYBOOK_WORK, HostProgress
+
+#: The values of ``command``. The result of a write also has the earlier writes of its command.
+ROLE, APPLY = WRITES = ("role", "apply")
+#: The name of a step without a guard that may follow before the result is saved again.
+ANNOUNCED = "announced"
+_COMPLETE = (outcomes.CHANGED, outcomes.UNCHANGED)
+
+
+@dataclass
+class CommandResult:
+    """What has happened in a command."""
+
+    #: The details of its first entry ``BEGIN``; none if it has no table.
+    begin: Mapping[str, Any] = field(default_factory=dict)
+    is_ended: bool = False
+    #: All hosts with an entry, and the outcome of those in the table.
+    hosts: dict[str, HostProgress] = field(default_factory=lambda: defaultdict(HostProgress))
+    outcomes: dict[str, Outcome] = field(default_factory=dict)
+    #: The runs that have had a batch, the oldest first.
+    runs: dict[str, None] = field(default_factory=dict)
+    #: Why nothing more is written; empty if the command has not stopped.
+    reason: str = ""
+    notes: list[str] = field(default_factory=list)
+    #: The hosts of each handler that a stop has kept from running.
+    handlers: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+    @property
+    def is_write(self) -> bool:
+        """Whether it is the result of a real run of the role or of apply."""
+        return self.begin.get("command") in WRITES and not self.begin["is_check"]
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the command has ended, and has done all its work."""
+        done = _COMPLETE if self.begin["command"] in WRITES else (*_COMPLETE, outcomes.ROLLED_BACK)
+        return self.is_ended and not self.reason and all(outcome.result in done for outcome in self.outcomes.values())
+
+    def run_ids(self) -> list[str]:
+        """Return the runs that some node may know, the oldest first."""
+        known = {turn.run_id for host in self.hosts.values() for turn in host.turns
+                 if turn.member.details.get("may_be_armed") or (turn.member.writes and not self.is_ended)}
+        return [run_id for run_id in self.runs if run_id in known]
+
+    def undoable(self) -> dict[str, list[str]]:
+        """Return the hosts on which each run can be undone, the newest run first. A node can undo only its last one."""
+        hosts_by_run = defaultdict(list)
+        for name, host in self.hosts.items():
+            for run_id in [turn.run_id for turn in host.turns if has_undo(turn.wrote)][-1:]:
+                hosts_by_run[run_id].append(name)
+        return {run_id: hosts_by_run[run_id] for run_id in reversed(self.runs) if run_id in hosts_by_run}
+
+    def stranded_addresses(self) -> dict[str, list[str]]:
+        """Return the floating IPs that the command has left on no node, by their old host."""
+        held = {address for host in self.hosts.values() for address in host.held_addresses}
+        return {name: lost for name, host in sorted(self.hosts.items())
+                if (lost := [address for address in host.old_addresses or () if address not in held])}
+
+
+def result_of(entries: Sequence[JournalEntry]) -> CommandResult:
+    """Return the result since the last one that was printed."""
+    printed = [position for position, entry in enumerate(entries) if entry.step == JournalStep.REPORTED]
+    reader, entries = _Reader(), entries[max(printed, default=-1) + 1:]
+    for entry in entries:
+        reader.add(entry)
+    return reader.result(entries)
+
+
+def is_milestone(current: Sequence[JournalEntry], step: JournalStep) -> bool:
+    """Return whether the result is saved after a step of a batch: at its begin, after its writes, and at its end."""
+    batch = JournalBatch(current)
+    if step == JournalStep.WRITE:
+        return all(JournalStep.WRITE in member.ended for member in batch.members.values() if member.writes)
+    return step == JournalStep.BATCH or not batch.unconfirmed
+
+
+class _Reader:
+    """Takes the entries in their order."""
+
+    def __init__(self) -> None:
+        self._result = CommandResult()
+        self._listed: dict[str, None] = {}
+        self._effect = ""
+        self._has_succeeded = False
+
+    def add(self, entry: JournalEntry) -> None:
+        step, host, _status, details = entry
+        if step == JournalStep.BEGIN:
+            self._begin(details)
+        elif step == JournalStep.BATCH:
+            self._result.runs[details["run_id"]] = None
+            for member in details["hosts"]:
+                self._result.hosts[member].begin_turn(details["run_id"])
+        elif step == JournalStep.NOTES:
+            self._result.notes += details["lines"]
+        elif step == JournalStep.EFFECT:
+            self._effect = details["text"]
+        elif step == JournalStep.ENDED:
+            self._result.is_ended, self._has_succeeded = True, details["has_succeeded"]
+        elif host:
+            self._result.handlers = self._result.handlers or details.get("handlers", {})
+            self._result.hosts[host].add(entry)
+
+    def _begin(self, details: Mapping[str, Any]) -> None:
+        result = self._result
+        if details["command"] not in WRITES or result.begin.get("command") not in WRITES:
+            if result.begin:
+                result.hosts = defaultdict(HostProgress, {name: HostProgress(guards=host.guards)
+                                                          for name, host in result.hosts.items()})
+            result.begin, self._listed = details, {}
+        self._listed.update(dict.fromkeys(details["hosts"]))
+        for name in details["hosts"] if details["command"] != ROLE else ():
+            result.hosts[name].is_seen, result.hosts[name].work = True, {PLAYBOOK_WORK}
+
+    def result(self, entries: Sequence[JournalEntry]) -> CommandResult:
+        result, stop, batch = self._result, first_stop(entries), JournalBatch(entries)
+        is_running = not (result.is_ended or stop) and bool(batch.unconfirmed)
+        if not is_running:
+            result.reason = why_not(entries, "", JournalStep.BATCH)
+        if self._has_succeeded:
+            result.handlers = {}
+        self._has_succeeded &= not result.reason
+        for name in self._listed:
+            host = result.hosts[name]
+            if name in batch.members and batch.unconfirmed and not result.is_ended:
+                result.outcomes[name] = _in_running_batch(host)
+            elif host.is_seen or host.left or not self._has_succeeded:
+                result.outcomes[name] = self._outcome(name, host, stop if result.reason else {})
+        return result
+
+    def _outcome(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
+        if outcome := host.of_last_turn(self._effect):
+            return outcome
+        outcome, kept = self._of_steps(name, host, stop), host.kept()
+        if outcome is None:
+            return kept
+        if outcome.result == outcomes.UNCHANGED and kept.result == outcomes.CHANGED:
+            return Outcome(outcomes.CHANGED, "; ".join(filter(None, [kept.details, outcome.details])))
+        if outcome.result in (outcomes.REFUSED, outcomes.NOT_REACHED) and kept.result == outcomes.CHANGED:
+            # These two say that nothing has changed.
+            return Outcome(outcomes.INTERRUPTED, f"it keeps its changes ({kept.details}), but {outcome.details}")
+        return outcome
+
+    def _of_steps(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome | None:
+        """Return the outcome of a host; None if it has done all its work."""
+        is_open = not host.is_seen or bool(host.work or host.running)
+        if host.outcome:
+            is_lost = host.outcome.result == outcomes.FAILED and host.left and host.left.result == outcomes.UNREACHABLE
+            return host.outcome._replace(result=outcomes.UNREACHABLE) if is_lost else host.outcome
+        if not is_open or (self._has_succeeded and not host.left):
+            return None
+        if name in stop.get("outcomes", ()):
+            return Outcome(*stop["outcomes"][name])
+        return _left_outcome(host) if host.left else self._unfinished(name, host, stop)
+
+    def _unfinished(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
+        result = self._result
+        if host.running - ({ANNOUNCED} if result.is_ended else set()):
+            return Outcome(outcomes.INTERRUPTED, "the run stopped before this node was complete" if result.is_ended
+                           else "the run has begun to change it")
+        if "hosts" in stop:
+            is_refused = name in stop["hosts"] and host.is_seen
+            return Outcome(outcomes.REFUSED, result.reason) if is_refused else Outcome(
+                outcomes.NOT_REACHED, "the run was refused before its turn")
+        waiting = "the run has ended before its turn" if result.is_ended else "the run has not come to it yet"
+        return Outcome(outcomes.NOT_REACHED, result.reason or waiting)
+
+
+def _left_outcome(host: HostProgress) -> Outcome:
+    result, error = host.left or Outcome(outcomes.FAILED)
+    cause = "Ansible could not reach it" if result == outcomes.UNREACHABLE else "a task has failed on it"
+    return Outcome(result, error or (cause if host.is_seen else f"{cause} before the role"))
+
+
+def _in_running_batch(host: HostProgress) -> Outcome:
+    run_id = host.turns[-1].run_id
+    text = "its batch is being written, so it may have the new rules"
+    if not host.turns[-1].member.details.get("is_guarded", True):
+        return Outcome(outcomes.INTERRUPTED, text)
+    deadline = host.guards.get(run_id, {}).get("deadline")
+    when = f"at {deadline}" if deadline else "when it expires"
+    return Outcome(outcomes.INTERRUPTED, f"{text}. Unless run {run_id} confirms them, its guard restores the old ones "
+                                         f"{when}")
+
+
+def batch_failures(current: Sequence[JournalEntry]) -> dict[str, str]:
+    """Return the error of each host of the running batch that is not confirmed, for the message of a task."""
+    result = result_of([*current, JournalEntry(JournalStep.ENDED, details={"has_succeeded": False})])
+    effects = [entry.details["text"] for entry in current if entry.step == JournalStep.EFFECT]
+    messages = {}
+    for name in JournalBatch(current).unconfirmed:
+        outcome = result.hosts[name].of_last_turn("") or Outcome("", "it has left the run before its confirmation")
+        more = ["The node was rolled back", *effects[-1:]] if outcome.result == outcomes.ROLLED_BACK else []
+        messages[name] = ". ".join(filter(None, [outcome.details.removesuffix("."), *more]))
+    return messages
+
+
+def written_modules(entries: Sequence[JournalEntry]) -> dict[str, list[str]]:
+    """Return the modules whose changes each host keeps."""
+    return {name: modules for name, host in sorted(result_of(entries).hosts.items()) if (modules := host.modules())}
+
+
+def describe_written(entries: Sequence[JournalEntry]) -> str:
+    """Return the sentence for a refusal, without its full stop."""
+    hosts_by_modules = defaultdict(list)
+    for host, modules in written_modules(entries).items():
+        hosts_by_modules[", ".join(modules)].append(host)
+    written = first_of((f"{modules} on {compact_hosts(hosts)}" for modules, hosts in hosts_by_modules.items()), "; ")
+    return f"This run has already written {written}" if written else "No node was changed"

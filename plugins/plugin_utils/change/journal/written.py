@@ -1,0 +1,48 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Enters what the steps outside of a batch write, and says what the command has written so far."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ansible.errors import AnsibleError
+
+from ....module_utils.messages import first_names, printable
+from ....module_utils.reconcile.result import HELD_ADDRESSES
+from ...common.report.output import show
+from ...common.report.results import error_of
+from .entries import JournalStep, StepStatus, all_entries, enter
+from .result import describe_written
+
+
+def entered_step(host: str, name: str, run: Callable[[], dict[str, Any]], title: str = "") -> dict[str, Any]:
+    """Return the result of a step without a guard, which is entered before and after it. ``title`` begins its error."""
+    enter(JournalStep.UNGUARDED, host, StepStatus.SENT, name=name)
+    try:
+        result = run()
+    except AnsibleError as error:
+        enter(JournalStep.UNGUARDED, host, StepStatus.FAILED, name=name, error=f"{title}{error.message}")
+        raise
+    failure = {"error": f"{title}{error_of(result)}"} if result.get("failed") else {}
+    enter(JournalStep.UNGUARDED, host, StepStatus.FAILED if failure else StepStatus.PASSED, name=name,
+          changed=bool(result.get("changed")) and not result.get("rolled_back"), **failure)
+    return result
+
+
+def note_addresses(host: str, result: Mapping[str, Any], is_check: bool) -> None:
+    """Enter which floating IPs a host has before and after a module."""
+    if HELD_ADDRESSES not in result:
+        return
+    before, after = result[HELD_ADDRESSES]
+    enter(JournalStep.ADDRESSES, host, before=before, after=before if is_check else after)
+    if not is_check and (removed := [address for address in before if address not in after]):
+        # A controller that is killed cannot say this at its end.
+        show(printable(f"Floating IP {first_names(removed)}: removed from {host}."))
+
+
+def written_so_far() -> str:
+    """Return the sentence for a refusal, without its full stop."""
+    return describe_written(all_entries())
