@@ -115,7 +115,7 @@ def keys(value, path=""):
 
 
 def saved_settings(state_dir):
-    with mock.patch.object(guard, "read_armed", lambda _state_dir: SimpleNamespace(run_id="run")), \
+    with mock.patch.object(guard, "read_armed", lambda _state_dir: SimpleNamespace(run_id="run", since=1.5)), \
             old_settings.saving(state_dir, "run") as save:
         save("/proc/sys/net/ipv4/ip_forward", "0")
         save("/etc/sysctl.d/90-nodenet.conf", None)
