@@ -204,9 +204,9 @@
   new: ""
 - what: A failed probe does not roll the node back
   scenario: commit_confirm
-  file: plugins/plugin_utils/change/write/guarded.py
-  old: "    if write.stage == GuardStage.ARMED:\n"
-  new: "    if False:\n"
+  file: plugins/plugin_utils/change/write/undo.py
+  old: "if member.may_be_armed else {})"
+  new: "if False else {})"
 - what: The timer of a guard expires too late
   scenario: commit_confirm
   file: plugins/module_utils/agent/commit_confirm/timer.py
@@ -336,9 +336,9 @@
 - what: The playbook does not roll back after a failed probe
   tests: tests/integration/change/window/test_fleet_apply.py
   test: test_a_failed_probe_rolls_the_node_back_and_stops_the_run
-  file: plugins/plugin_utils/change/write/guarded.py
-  old: "    if write.stage == GuardStage.ARMED:\n"
-  new: "    if False:\n"
+  file: plugins/plugin_utils/change/write/undo.py
+  old: "if member.may_be_armed else {})"
+  new: "if False else {})"
 - what: The healer does not notice a flush
   tests: tests/integration/write/healing/test_heal.py
   test: test_heal_restores_what_was_flushed_and_keeps_foreign_rules

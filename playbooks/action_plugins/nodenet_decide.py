@@ -84,11 +84,7 @@ class ActionModule(Step):
         plan, failure = check_and_approve(modules, window)
         record, results = modules.record, plan.results
         changes = [name for name, result in results.items() if result.get("changed")]
-        # Arming finds the guard of another run, too, and rolls it back if it has expired.
-        if not (failure or (changes and window.has_guard)) and (problem := guard_problem(modules)):
-            failure = {"failed": True, "msg": problem}
-        if not failure and arguments["selects_objects"]:
-            failure = _warn_if_followed(modules)
+        failure = failure or _node_failure(modules, bool(changes) and window.has_guard, arguments["selects_objects"])
         record.save()
         if failure:
             return failure
@@ -112,8 +108,13 @@ def _announce(window: Window, run_id: str, forks: int) -> None:
     announce_run(run_id, window.guard_seconds(largest.waves), [rollback_command(run_id)])
 
 
-def _warn_if_followed(modules: NodeModules) -> dict[str, Any] | None:
-    """Return the result of a failed task if the status of the node cannot be read."""
+def _node_failure(modules: NodeModules, arms: bool, selects_objects: bool) -> dict[str, Any] | None:
+    """Return the result of a failed task if the node has the guard of another run, or its status cannot be read."""
+    # Arming finds that guard, too, and rolls it back if it has expired.
+    if not arms and (problem := guard_problem(modules)):
+        return {"failed": True, "msg": problem}
+    if not selects_objects:
+        return None
     result = modules.guard_status()
     if result.get("failed"):
         return failure_of("commit_guard", result)

@@ -82,6 +82,9 @@ class ActionModule(Step):
             save_running_result()
         if playbook != "apply":
             return {"time": time.time()}
+        return self._of_apply(hosts, run, continues_batch)
+
+    def _of_apply(self, hosts: list[str], run: dict[str, Any] | None, continues_batch: bool) -> dict[str, Any]:
         if reason := why_not(current_entries(), self.host, JournalStep.BATCH):
             return {"failed": True, "msg": reason}
         try:

@@ -148,17 +148,18 @@ class _Session:
         if self._older_objects:
             self._context.warnings.append(older_warning(self._older_objects))
         if options.check_mode:
-            result = self._with_review(result)
-            if options.state == "present":
-                result = self._with_left_nodes(self._with_option_changes(result))
-            else:
-                result = result._replace(removes_all=self._task.exclusive and not result.left_to)
+            result = self._of_check(self._with_review(result))
         elif not self._context.may_write:
             # The look of a pinned run has found no change. Its result is compared with the plan.
             result = self._with_review(result)
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result
+
+    def _of_check(self, result: RunResult) -> RunResult:
+        if self._options.state == "present":
+            return self._with_left_nodes(self._with_option_changes(result))
+        return result._replace(removes_all=self._task.exclusive and not result.left_to)
 
     def _owner(self) -> Owner:
         return owner_of(self._module.name, self._context.node, self._state_dir, self._options.takeover)

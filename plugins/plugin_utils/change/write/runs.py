@@ -254,12 +254,7 @@ class FleetRuns:
 
         ``unread``: hosts that could not be read. ``elsewhere``: a run on a host that ``--limit`` leaves out.
         """
-        # The order on a node is certain. Times decide only between runs that no node has seen both of.
-        # A run that has only stored newer objects does not hide the last change.
-        by_host = [[run["run_id"] for run in runs if _kept_writes(run) != [OBJECTS]] for runs in self._runs.values()]
-        candidates = self._times.keys() & {run_id for ids in by_host for run_id in ids} or self._times.keys()
-        followed = {run_id for ids in by_host for run_id in ids if run_id != ids[-1]}
-        newest = max(candidates - followed or candidates, key=self._times.__getitem__, default="")
+        newest = self._newest_known()
         known = f" The newest run on the other nodes is {self.describe(newest)}." if newest else ""
         if unread:
             raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
@@ -271,6 +266,14 @@ class FleetRuns:
         if elsewhere not in self._times and _time_in(elsewhere) >= int(self._times[newest][0]):
             raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
         return newest
+
+    def _newest_known(self) -> str:
+        # The order on a node is certain. Times decide only between runs that no node has seen both of.
+        # A run that has only stored newer objects does not hide the last change.
+        by_host = [[run["run_id"] for run in runs if _kept_writes(run) != [OBJECTS]] for runs in self._runs.values()]
+        candidates = self._times.keys() & {run_id for ids in by_host for run_id in ids} or self._times.keys()
+        followed = {run_id for ids in by_host for run_id in ids if run_id != ids[-1]}
+        return max(candidates - followed or candidates, key=self._times.__getitem__, default="")
 
     def is_before(self, run_id: str, attempt: FailedAttempt, own_run_id: str = "") -> bool:
         """Return whether a run began before a failed attempt. ``own_run_id``: the last run of this controller."""
