@@ -18,20 +18,17 @@ import pytest
 from lab import readme
 from lab.cluster import Lab
 from lab.control_plane import install_kube_proxy
+from lab.example import SITE, move_web1, replace_pod, save_readme_files, start_clients, start_old_pod
 from lab.network import NUMBERS, node_address
 from support.harness.follower import ask
 from support.harness.node import Node
 from support.harness.playbooks import PlaybookRun
 from support.harness.waiting import wait_until
-from support.packets.traffic import ContinuousClient, run_server
-from support.samples.builders import endpoint_slice, service
 
 pytestmark = pytest.mark.spoils_lab
 
 _PAGE = (readme.TOP / "docs/follow.md").read_text(encoding="utf-8")
 _FOLDER = "/var/lib/nodenet/follow"
-#: The directory that the README creates.
-_SITE = "../nodes"
 _HEALTH_CHECK = 32090
 _TIMEOUTS = [f"net.netfilter.nf_conntrack_tcp_timeout_{name}" for name in ("established", "close_wait")]
 _REQUESTS = [(10256, "/healthz", "HEAD"), (10256, "/livez", "OPTIONS"), (10256, "*", "OPTIONS"), (10256, "/", "GET"),
@@ -46,7 +43,7 @@ def _steps(heading: str) -> list[str]:
 
 
 def _run(lab: Lab, step: str, *options: str) -> str:
-    runs = (lab.ctl.run("env", "-C", _SITE, *shlex.split(line), *options) for line in step.strip().splitlines())
+    runs = (lab.ctl.run("env", "-C", SITE, *shlex.split(line), *options) for line in step.strip().splitlines())
     return "".join(PlaybookRun(done.returncode, done.stdout, done.stderr).ok().text for done in runs)
 
 
@@ -59,12 +56,6 @@ def _labels(one: Node) -> dict[str, list[str]]:
     """Return the names of each metric's labels."""
     samples = re.findall(r"^(kubeproxy_\w+)(\S*) ", ask(one, 10249, "/metrics")[1], re.MULTILINE)
     return {name: re.findall(r"(\w+)=", labels) for name, labels in samples}
-
-
-def _move_web1(lab: Lab, server: int) -> None:
-    lab.set_endpoints("web1", f"10.244.{server}.10")
-    for number in NUMBERS:
-        lab.wait_for_reply(f"server{server}", f"pod{number}", "10.96.0.81", 80)
 
 
 def _node_selector(lab: Lab) -> dict[str, str]:
@@ -90,12 +81,12 @@ def _check_upgrade_with_kubeadm(lab: Lab, original_selector: dict[str, str]) -> 
     for proxy in lab.proxies.values():
         proxy.start()
     _wait_for_ports(lab, "kube-proxy")
-    _move_web1(lab, 1)
+    move_web1(lab, 1)
     _run(lab, *_steps("Upgrades with kubeadm"))
     assert _node_selector(lab) == selector
     for proxy in lab.proxies.values():
         proxy.stop()
-    _move_web1(lab, 2)
+    move_web1(lab, 2)
     _wait_for_ports(lab, "python")
 
 
@@ -124,25 +115,6 @@ def _check_credentials(lab: Lab, output: str) -> None:
                        "--as=system:serviceaccount:kube-system:nodenet-follow").stdout == "no\n"
 
 
-def _follow_readme_files(lab: Lab, export: str) -> None:
-    dns = [service("kube-dns", clusterIP="10.96.0.53"), endpoint_slice("10.244.2.10", service_name="kube-dns")]
-    lab.api.put(*({**item, "metadata": {**item["metadata"], "namespace": "kube-system"}} for item in dns))
-    lab.exec("ctl", "bash", "-ec", export)
-    # The nodes have no DNS names and no systemd, and cannot install packages.
-    of_lab = {"group_vars/all.yml": "{follow_service_manager: none, node_prerequisites: false, "
-                                    "ansible_pipelining: true, ansible_host: '192.0.2.1{{ inventory_hostname[-1] }}'}"}
-    for name, text in {**readme.FILES, **of_lab}.items():
-        lab.ctl.write(f"{_SITE}/{name}", text.replace("node2: }", "node2: , node3: }"))
-
-
-def _replace_pod(lab: Lab, old_server: ExitStack) -> None:
-    """End the pod of web1 once no node uses it. Rules that do not follow the cluster would lose its clients."""
-    _move_web1(lab, 2)
-    # Requests that have begun may finish.
-    wait_until(lambda: not lab.exec("pod1", "ss", "-Htn", "state", "established", "sport", "8080"), "the pod is idle")
-    old_server.close()
-
-
 @pytest.mark.timeout(1800)
 def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     install, apply, stop_proxy = _steps("From kube-proxy to follow")
@@ -150,17 +122,12 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     selector = _node_selector(lab)
     lab.kubectl("patch", "service", "ingress", "-p", json.dumps({"spec": {
         "type": "LoadBalancer", "healthCheckNodePort": _HEALTH_CHECK}}))
-    export, _check, _write = readme.COMMANDS
-    _follow_readme_files(lab, export)
+    save_readme_files(lab)
     expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}
     with ExitStack() as cleanup, ExitStack() as churn, ExitStack() as old_server:
-        old_server.enter_context(run_server(lab.network["pod1"], "old", 8080))
-        lab.set_endpoints("web1", "10.244.1.20")
-        lab.exec("node1", "ip", "link", "set", "vpod1", "type", "bridge_slave", "hairpin", "on")
+        start_old_pod(lab, old_server)
         churn.enter_context(lab.churn(2))
-        clients = [cleanup.enter_context(ContinuousClient(lab.network[host], address, port, 0.1, seconds=9))
-                   for number in NUMBERS for host, address, port in (
-                       (f"pod{number}", "10.96.0.81", 80), ("client", node_address(number), 30081))]
+        clients = start_clients(lab, cleanup)
         output = _run(lab, install, "-vvv", "--diff")
         _check_credentials(lab, output)
         command = re.findall(r"Start or restart: (/.* follow)", output)[0].split()
@@ -173,7 +140,7 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
         for name, proxy in lab.proxies.items():
             proxy.stop()
             lab.exec(name, "sysctl", *(f"{one}=600" for one in _TIMEOUTS))
-        _replace_pod(lab, old_server)
+        replace_pod(lab, old_server)
         for name, (behaviour, labels) in expected.items():
             one = lab.network[name]
             wait_until(lambda one=one, behaviour=behaviour: _behaviour(one) == behaviour, f"{name} has {behaviour}")
@@ -189,7 +156,7 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
         for proxy in lab.proxies.values():
             proxy.start()
         _wait_for_ports(lab, "kube-proxy")
-        _move_web1(lab, 3)
+        move_web1(lab, 3)
         for name, pid in pids.items():
             lab.exec(name, "kill", pid)
         wait_until(lambda: not any(lab.nodes[name].is_running(pid) for name, pid in pids.items()), "follow has ended")
@@ -198,7 +165,7 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
         _run(lab, clean_up)
         assert _node_selector(lab) == selector
         assert "nodenet.example" not in lab.kubectl("get", "nodes", "--show-labels")
-        _move_web1(lab, 1)
+        move_web1(lab, 1)
         results = [client.stop() for client in clients]
     print(results)
     assert all(succeeded and not failed for succeeded, failed, _errors in results)
