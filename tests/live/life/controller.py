@@ -64,7 +64,9 @@ class LifeController:
 
     def hand_over(self):
         """Become another controller, which has the repository and the reviews, but knows of no run."""
-        self.folder = self.folder.rename(f"{self.folder}-next")
+        old, self.folder = self.folder, self.folder.rename(f"{self.folder}-next")
+        # Printed commands have the path of the inventory.
+        old.symlink_to(self.folder)
         self.variables["nodenet_dir"] = str(self.folder / "reports")
         for name in ("last-run.json", "failed-attempts.json"):
             (self.folder / "reports" / name).unlink(missing_ok=True)
@@ -100,17 +102,17 @@ class LifeController:
         path = self.folder / "reports" / name
         return json.loads(path.read_text()) if path.exists() else None
 
-    def run(self, playbook, *options, meanwhile=None, probe=lambda _host: 0):
-        """Run a playbook. ``meanwhile`` is called twice a second. ``probe`` returns the exit code for a host."""
+    def run(self, command, meanwhile=None, probe=lambda _host: 0):
+        """Run a command. ``meanwhile`` is called twice a second. ``probe`` returns the exit code for a host."""
         collections = self._collections()
         for path in self._top.glob("*.code"):
             path.unlink()
-        command, start = ["ansible-playbook", "-i", "inventory.yml", playbook, *options], time.monotonic()
+        start = time.monotonic()
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(run_ansible, *command, folder=self.folder, collections=str(collections))
             try:
                 while not wait([running], 0.5).done:
-                    assert time.monotonic() < start + _LONGEST_RUN, f"{playbook} does not end"
+                    assert time.monotonic() < start + _LONGEST_RUN, f"{shlex.join(command)} does not end"
                     if meanwhile:
                         meanwhile()
                     for path in sorted(self._top.glob("*.probing")):

@@ -28,10 +28,10 @@ PRECONDITIONS = {
     "stop_follower": lambda node: node.is_up and node.follower == "running",
     "lock_out": lambda node: node.is_followed and not node.is_old,
     "let_in": lambda node: node.is_up and node.is_locked_out,
-    "roll_back_handover": lambda node: node.is_up,
+    "roll_back_handover": lambda node: node.is_up and not node.keeps_kube_proxy,
     "release_in_outage": lambda node: node.is_followed and not node.is_old,
     "start_kube_proxy": lambda node: node.is_up and not node.has_kube_proxy,
-    "stop_kube_proxy": lambda node: node.has_kube_proxy}
+    "stop_kube_proxy": lambda node: node.has_kube_proxy and not node.keeps_kube_proxy}
 
 
 def is_possible(model, step, host):
@@ -86,6 +86,8 @@ class Events:
         node.is_up, node.follower = True, node.follower and "running"
         node.is_loading = node.is_locked_out
         node.restore()
+        if node.keeps_kube_proxy:
+            self.start_kube_proxy(host)
 
     def reboot(self, host):
         self.down(host)

@@ -16,14 +16,33 @@ from support.networks.window_network import ALL_NODES
 PROXY = MODULES["kube_nat_chains"]
 
 
+def _fields(modules):
+    return {name for module in modules for name in MODULES[module]}
+
+
+def _differing(old, new):
+    modules = {module for module, fields in MODULES.items() if old.taking(new, fields) != old}
+    # A node that gets Calico's rules also gets the chains for floating IPs, even if it has none.
+    return modules if old.action or not new.action else modules | {"floating_ip"}
+
+
+class Effect(NamedTuple):
+    """The modules of a node whose options or rules a write changes, and those of them whose rules it changes."""
+
+    changed: set
+    written: set
+
+
 class Undo(NamedTuple):
     """The state of a node before a run with a guard."""
 
     run: int
     rules: Rules
     stored: Rules
-    #: Those whose settings the run has changed, and no role since.
+    #: Those whose settings the run has changed, those of them whose rules it has written, and those of a later role.
     modules: set
+    written: set
+    later: set
     has_followed_objects: bool
     #: Whether the run has stored the first options for the follower while kube-proxy ran.
     is_handover: bool
@@ -44,6 +63,8 @@ class NodeModel:
     #: Whether the objects in ``stored`` are the follower's, and not those of an export.
     has_followed_objects: bool = False
     has_kube_proxy: bool = False
+    #: Whether kube-proxy starts again after each boot, and no step stops it.
+    keeps_kube_proxy: bool = False
     is_flushed: bool = False
     #: Whether kube-proxy or a killed follower has written objects that are not saved.
     has_unsaved_objects: bool = False
@@ -54,7 +75,8 @@ class NodeModel:
     #: The newest run that has armed a guard here.
     last_run: int = 0
     undo: Undo | None = None
-    has_later_changes: bool = False
+    #: The runs that cannot be undone here, because a later one has taken their place.
+    displaced: set = field(default_factory=set)
 
     @property
     def shares_objects(self):
@@ -90,6 +112,8 @@ class FleetModel:
     #: The key of ``NULLABLE`` whose variable is null.
     null: str = ""
     runs: int = 0
+    #: The number of each run that has armed a guard, by its id.
+    run_ids: dict = field(default_factory=dict)
     #: The way of the last write on each host where it has failed, since the last run that has armed a guard.
     failures: dict = field(default_factory=dict)
 
@@ -104,6 +128,10 @@ class FleetModel:
     def rules(self, hosts=ALL_NODES):
         """Return the rules of those hosts that are up."""
         return {host: self.nodes[host].rules for host in hosts if self.nodes[host].is_up}
+
+    @property
+    def proxied(self):
+        return [host for host, node in self.nodes.items() if node.has_kube_proxy]
 
     @property
     def off(self):
@@ -141,27 +169,36 @@ class FleetModel:
         loses_dns = had_dns and not self.desired([host])[host].objects.has_dns
         return loses_dns or bool(self.null and getattr(node.stored, self.null))
 
-    def write(self, host, rules, has_guard):
+    def effect(self, host, rules, writes_services):
+        """Return what a write does to a node. ``writes_services``: whether it changes the rules of Services."""
         node = self.nodes[host]
-        changed = {module for module, fields in MODULES.items() for old in (node.rules, node.stored)
-                   if old.taking(rules, fields) != old}
-        if has_guard:
+        written = _differing(node.rules.taking(rules, PROXY), rules)
+        if writes_services:
+            written.add("kube_nat_chains")
+        return Effect(written | _differing(node.stored._replace(objects=rules.objects), rules), written)
+
+    def write(self, host, rules, effect, has_guard):
+        node = self.nodes[host]
+        # docs/runbook.md, "Select the run": newer objects alone neither displace a run nor stop its rollback.
+        if effect.changed and has_guard:
+            if node.undo:
+                node.displaced.add(node.undo.run)
             is_handover = node.has_kube_proxy and node.shares_objects and not node.stored.objects
-            node.undo = Undo(self.runs, node.rules, node.stored, changed, node.has_followed_objects, is_handover)
+            node.undo = Undo(self.runs, node.rules, node.stored, effect.changed | _differing(node.stored, rules),
+                             effect.written, set(), node.has_followed_objects, is_handover)
         elif node.undo:
-            node.undo.modules.difference_update(changed)
-        node.has_later_changes = not has_guard
-        if "kube_nat_chains" in changed:
+            node.undo.later.update(effect.changed)
+        if "kube_nat_chains" in _differing(node.rules, rules) | _differing(node.stored, rules):
             node.has_followed_objects = node.shares_objects or node.keeps_objects
         node.stored, node.is_old = rules, False
         node.restore()
 
-    def arm(self, hosts):
-        """Begin a run that arms guards on these hosts."""
+    def arm(self, run_ids):
+        """Begin a run that changes hosts under a guard. ``run_ids``: its id on each of them."""
         self.runs += 1
         self.failures.clear()
-        for host in hosts:
-            self.nodes[host].last_run = self.runs
+        for host, run_id in run_ids.items():
+            self.nodes[host].last_run = self.run_ids[run_id] = self.runs
 
     def end_without_guard(self, way, passed, failed):
         """docs/runbook.md, "Select the run": only an apply makes up for a failed apply."""
@@ -184,9 +221,13 @@ class FleetModel:
         newest = max(node.last_run for node in nodes)
         return [node for node in nodes if node.undo and node.undo.run == newest]
 
-    def roll_back(self, node):
+    def roll_back(self, node, is_named):
+        """docs/runbook.md, "Select the run": only with the id of the run, it also undoes later changes of a role."""
         undo, node.undo = node.undo, None
-        fields = {name for module in undo.modules for name in MODULES[module]}
+        modules = undo.modules if is_named else undo.modules - undo.later
+        fields = _fields(modules)
+        # docs/runbook.md, "What is restored": only rules that the run has written, and none of a running kube-proxy.
+        written = _fields(modules & undo.written) - set(PROXY if node.has_kube_proxy else ())
         # docs/follow.md, "Changes on a followed node": a rollback restores the old options with the present endpoints.
         if node.has_followed_objects and undo.stored.objects:
             stored = undo.stored._replace(objects=node.stored.objects)
@@ -196,6 +237,6 @@ class FleetModel:
                 node.other_objects = node.stored.objects
             node.has_followed_objects = undo.has_followed_objects
         node.stored = node.stored.taking(undo.stored, fields)
-        node.rules = node.rules.taking(undo.rules, fields - set(PROXY) if node.has_kube_proxy else fields)
+        node.rules = node.rules.taking(undo.rules, written)
         node.is_flushed = any(getattr(node.stored, name) and not getattr(node.rules, name)
                               for name in ("mode", "action", "interface"))

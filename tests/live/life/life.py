@@ -14,10 +14,11 @@ from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
 from live.life.events import PRECONDITIONS, Events, is_possible
+from live.life.printed import PrintedCommands
 from live.life.procedures import Procedures
-from live.life.steps import first_step, next_step
+from live.life.steps import first_step, next_step, printed_step
 from live.life.windows import Windows
-from live.life.world import BrokenPromise, World
+from live.life.world import BrokenPromise, World, demand
 from support.harness.commits import PREVIOUS_RELEASE
 
 
@@ -30,10 +31,11 @@ class Life:
     def run(self, steps):
         with ExitStack() as stack:
             stack.callback((self.folder / "kube-proxy").unlink, missing_ok=True)
-            self._world = World(stack, self.folder, self.log)
+            self._world = World(stack, self.folder, self.log, self.counts)
             self._events = Events(self._world)
             self._windows = Windows(self._world, self._events)
-            self._procedures = Procedures(self._world, self._events, self._windows)
+            self._owners = (self._events, self._windows, Procedures(self._world, self._events, self._windows),
+                            PrintedCommands(self._world, self._windows), self)
             for step in steps:
                 # A shortened life can lack the step that made this one possible.
                 if step.name not in PRECONDITIONS or is_possible(self._world.model, step.name, step.arguments["host"]):
@@ -46,7 +48,24 @@ class Life:
         if not self.steps:
             yield first_step(chance)
         for _number in range(count):
-            yield next_step(chance, self._world.model, self._windows, self.steps[-1])
+            last = next(step for step in reversed(self.steps) if step.name != "printed")
+            yield next_step(chance, self._world.model, self._windows, last)
+
+    def with_printed_commands(self, seed, steps):
+        """Yield the steps, and each command that a run has printed after a random one of them."""
+        def waiting():
+            return [number for number in range(len(self._world.printed)) if number not in done]
+
+        chance, done = random.Random(f"printed {seed}"), set()
+        for step in steps:
+            yield step
+            for number in waiting():
+                if chance.random() < 0.25:
+                    done.add(number)
+                    yield printed_step(chance, number)
+        while waiting():
+            done.add(number := chance.choice(waiting()))
+            yield printed_step(chance, number)
 
     def log(self, line):
         with open(self.folder / "steps", "a", encoding="utf-8") as file:
@@ -60,7 +79,7 @@ class Life:
             world.move_pod()
             world.check_connections()
         world.is_rolling = pods == "during"
-        owner = next(owner for owner in (self._events, windows, self._procedures, self) if hasattr(owner, step.name))
+        owner = next(owner for owner in self._owners if hasattr(owner, step.name))
         earlier_runs = world.controller.runs
         with self._events.api_outage() if arguments.pop("outage", False) else nullcontext():
             getattr(owner, step.name)(**arguments)
@@ -73,10 +92,11 @@ class Life:
         world.check()
 
     def begin(self, mode="iptables", dataplane="iptables", current_endpoints=False, upgrade=False, absent=(),
-              followed=(), proxied=(), way="apply"):
+              followed=(), proxied=(), kept=(), way="apply"):
         """Give the nodes their first rules and followers.
 
         ``upgrade``: with the previous release. ``proxied``: these nodes get their rules from kube-proxy instead.
+        ``kept``: these keep kube-proxy, and the first write stores its options beside it.
         """
         world, model = self._world, self._world.model
         model.settings.is_switched = mode == "nftables"
@@ -84,9 +104,11 @@ class Life:
         for host in absent:
             self._events.leave(host)
         world.controller.commit = PREVIOUS_RELEASE if upgrade else self._commit
-        for host in proxied:
+        for host in (*proxied, *kept):
+            model.nodes[host].keeps_kube_proxy = host in kept
             self._events.start_kube_proxy(host)
         self._windows.write(way, limit=model.nodes.keys() - set(proxied), accept="no_gate", again=False)
+        demand(self._windows.outcome == "written", 2, "the first write has failed")
         if followed:
             world.run("metal.nodenet.follow", f"--limit={','.join(followed)}").ok()
         for host in followed:
@@ -98,7 +120,7 @@ def live(commit, steps, seed=None):
     """Run these steps, or so many random ones. Return the statistics, and what has failed: None, or a kind of error."""
     life = Life(Path(tempfile.mkdtemp(prefix=f"nodenet-life-{seed or 0}-")), commit)
     try:
-        life.run(steps if seed is None else life.random_steps(seed, steps))
+        life.run(steps if seed is None else life.with_printed_commands(seed, life.random_steps(seed, steps)))
     except Exception as error:
         is_promise = isinstance(error, BrokenPromise)
         for line in (str(error) if is_promise else traceback.format_exc()).splitlines():

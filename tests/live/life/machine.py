@@ -78,6 +78,15 @@ class LifeMachine:
         return [*(line for line in lines if not re.search(ours, line)),
                 self.network.exec("nft", "list table inet firewall")]
 
+    def service_rules(self):
+        """Return the rules of Services in both modes, without what changes by itself: counters, clients, old chains."""
+        rules = re.findall(r"(?m)^-A KUBE-.*", "".join(self.network.saves().values()))
+        listing = self.network.exec("nft", "--stateless", "--terse", "list", "ruleset")
+        for table in re.findall(r"(?ms)^table ip6? kube-proxy \{.*?^}", listing):
+            for chain, body in re.findall(r"(?ms)^\tchain (\S+) \{\n(.*?)^\t}", table):
+                rules += [f"{table.split()[1]} {chain} {line.strip()}" for line in body.splitlines()]
+        return sorted(rules)
+
     def status(self):
         """Return what the command ``status`` of the node agent prints."""
         return json.loads(self.system.exec("env", f"PYTHONPATH={SITE}", "python3",

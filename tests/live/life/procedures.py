@@ -41,7 +41,8 @@ class Procedures:
                 listeners.enter_context(world.machines[host].network.listen("", node_port(name, service["node_port"])))
             run = world.run("site.yml", f"--limit={host}")
         demand(not run.code, 2, "the gate refuses to restore the rules of the last run")
-        world.model.write(host, node.stored, has_guard=False)
+        effect = world.model.effect(host, node.stored, writes_services=bool(node.stored.objects))
+        world.model.write(host, node.stored, effect, has_guard=False)
 
     def release_in_outage(self, host):
         """Run the role of a new release while no follower reaches the API. It restarts at least that of ``host``."""

@@ -33,7 +33,7 @@ class LifeStep(NamedTuple):
         for key, value in self.arguments.items():
             if key == "pods":
                 yield f"pods move {value} a step"
-            elif self.name != "edit" and value and key not in ("host", "victim"):
+            elif self.name != "edit" and value and key not in ("host", "victim", "number"):
                 yield f"{self.name} {key}={value}" if isinstance(value, str) else f"{self.name} {key}"
 
 
@@ -51,11 +51,13 @@ def parse(text):
 
 def first_step(chance):
     absent, proxied = chance.choice([[], [], ["node3"]]), chance.choice([[], [], [], ["node2"]])
+    kept = chance.choice([[], ["node1"], ["node1"], ["node1", "node3"]])
     return LifeStep("begin", {
         "mode": chance.choice(["iptables", "nftables"]), "dataplane": chance.choice(["iptables", "nftables"]),
         "current_endpoints": chance.random() < 0.4, "upgrade": chance.random() < 0.25, "absent": absent,
         "followed": [host for host in ALL_NODES if host not in absent and chance.random() < 0.4],
-        "proxied": proxied, "way": chance.choice(["role", "apply", "guarded"])})
+        "proxied": proxied, "kept": [host for host in kept if host not in absent],
+        "way": chance.choice(["role", "apply", "guarded"])})
 
 
 def next_step(chance, model, windows, last):
@@ -76,6 +78,12 @@ def next_step(chance, model, windows, last):
     if pods := chance.choice(["", "before", "during" if name in ("review", "write", "rollback") else "before"]):
         arguments["pods"] = pods
     return LifeStep(name, arguments)
+
+
+def printed_step(chance, number):
+    """Return the step that runs a printed command."""
+    pods = chance.choice(["", "before", "before", "during"])
+    return LifeStep("printed", {"number": number, **({"pods": pods} if pods else {})})
 
 
 def _weights(model, windows, last):

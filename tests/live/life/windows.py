@@ -11,6 +11,7 @@ import shutil
 from typing import Any, NamedTuple
 
 from live.life.controller import FIRST_HOST, PLAN
+from live.life.fleet_model import PROXY
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
 from live.life.world import demand, some
 from support.harness.waiting import wait_until
@@ -190,6 +191,7 @@ class Windows:
         may_be_refused = gone or self._may_be_refused(change, pin, accept)
         before, old_fleet = world.check_connections(), model.rules()
         earlier_guards = {host: world.machines[host].last_guard() for host in change.old}
+        effects = self._watch_effects(change)
 
         with world.without_pods({pod for _old, _new, pod in gone.values()}):
             run, guarded = self._run(command, change, fault, victim, by_host)
@@ -202,7 +204,7 @@ class Windows:
             demand(self.outcome == "failed" or not rolled_back, 2, f"{rolled_back} are rolled back without a fault")
             unguarded = [host for host in change.old if host not in guarded and change.alters_connections(host)]
             demand(run.code or not unguarded, 3, f"the run succeeds without a guard on {unguarded}")
-        written = self._note_write(way, run, hosts, guarded, rolled_back)
+        written = self._note_write(way, run, hosts, guarded, rolled_back, effects())
         for host in rolled_back:
             if not model.nodes[host].stored.objects and self._has_options(host):
                 model.nodes[host].keep_handover(change.old[host], change.new[host])
@@ -229,6 +231,31 @@ class Windows:
         if again and not run.code and not has_obstacle:
             second = world.run(*command, by_host=by_host)
             demand(not second.code and not second.changed(), 7, "the same command has failed or changed a node")
+
+    def _watch_effects(self, change):
+        """Return a function that tells, after a write, what it has done to each host if it has written there.
+
+        The model does not know which options and which fields of a Service end up in rules. If nothing else differs,
+        it compares the kernel's rules before and after the write.
+        """
+        def effects():
+            seen = {host: listing != machines[host].service_rules() for host, listing in listings.items()}
+            return {host: effect[seen.get(host, known[host])] for host, effect in possible.items()}
+
+        model, machines = self._model, self._world.machines
+        known = {host: _writes_services(model.nodes[host], rules) for host, rules in change.new.items()}
+        listings = {host: machines[host].service_rules() for host in known if known[host] is None}
+        possible = {host: {writes: model.effect(host, rules, writes) for writes in (False, True)}
+                    for host, rules in change.new.items()}
+        return effects
+
+    def _check_offer(self, way, run, guarded):
+        """Check the undo in the result of a write. ``guarded``: the hosts that it has changed under a guard."""
+        if not run.code and set(self._model.proxied) & run.count("ok").keys():
+            self._world.counts["write passed beside kube-proxy"] += 1
+        if way != "role" and not run.code and not self._controller.commit:
+            offers = "metal.nodenet.rollback" in " ".join(self._controller.report("result.json")["advice"])
+            demand(offers == bool(guarded), 10, f"the run has changed {guarded}, and offers an undo: {offers}")
 
     def _run(self, command, change, fault, victim, by_host):
         """Run a write with its fault. Return the run, and the hosts on which it has written under a guard."""
@@ -271,11 +298,13 @@ class Windows:
         ended = {host: last["outcome"] for host in earlier if (last := machines[host].last_guard()) != earlier[host]}
         return list(ended), [host for host, outcome in ended.items() if outcome != "confirmed"]
 
-    def _note_write(self, way, run, hosts, guarded, rolled_back):
+    def _note_write(self, way, run, hosts, guarded, rolled_back, effects):
         """Tell the model what a run has done by its exit code, its probes and its recap. Return the changed hosts."""
         model, desired = self._model, self._model.desired(hosts)
-        if guarded:
-            model.arm(guarded)
+        with_undo = [host for host in guarded if host in rolled_back or effects[host].changed]
+        self._check_offer(way, run, with_undo)
+        if with_undo:
+            model.arm({host: self._world.machines[host].last_guard()["run_id"] for host in with_undo})
         elif way == "apply":
             model.end_without_guard(way, hosts, hosts if run.code else ())
         else:
@@ -288,7 +317,7 @@ class Windows:
         if way == "role":
             changed = [host for host in desired if run.changed(host)]
         for host in changed:
-            model.write(host, desired[host], has_guard=way != "role")
+            model.write(host, desired[host], effects[host], has_guard=way != "role")
         if run.code:
             return changed
         for host, rules in desired.items():
@@ -345,20 +374,20 @@ class Windows:
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
         # docs/runbook.md, "Select the run": a rollback stops rather than undo the later changes of a role.
-        demand(not (run.code and nodes) or any(node.has_later_changes for node in nodes), 3, "the rollback has failed")
+        demand(not (run.code and nodes) or any(node.undo.later & node.undo.modules for node in nodes), 3,
+               "the rollback has failed")
         for host, node in model.nodes.items():
             if not run.code and any(node is undone for undone in nodes):
-                self._note_rollback(host, run)
-                if node.has_kube_proxy:
-                    # docs/runbook.md, "What is restored": restart kube-proxy after a rollback.
-                    self._events.start_kube_proxy(host)
+                self.note_rollback(host, run, is_named=False)
         self._world.check_connections(3)
 
-    def _note_rollback(self, host, run):
+    def note_rollback(self, host, run, is_named):
         """docs/follow.md, "Roll back a handover": the follower keeps options, or the rollback warns."""
         node = self._model.nodes[host]
         undo, stored = node.undo, node.stored
-        self._model.roll_back(node)
+        self._model.roll_back(node, is_named)
+        if node.has_kube_proxy:
+            self._world.counts["node rolled back beside kube-proxy"] += 1
         if not node.follower or node.stored.objects or not stored.objects:
             return
         if not node.has_kube_proxy and undo.rules.objects and (undo.is_handover or self._has_options(host)):
@@ -369,6 +398,15 @@ class Windows:
     def _has_options(self, host):
         """Return whether a follower has options. After an unprepared handover, the manual allows both answers."""
         return self._model.nodes[host].follower and "kube_nat_chains" in self._world.machines[host].status()["applied"]
+
+
+def _writes_services(node, new):
+    """Return whether a write changes the rules of Services on a node. None if only the kernel can tell."""
+    old = node.rules
+    if node.has_kube_proxy or old.taking(new, PROXY) == old:
+        return False
+    # The rules of a follower also change by themselves.
+    return True if node.is_followed or not old.objects or old.objects.pod != new.objects.pod else None
 
 
 def _check_refusal(run, change, written):

@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
+import re
 import resource
 import time
 from contextlib import contextmanager, suppress
 from ipaddress import ip_address
+from typing import NamedTuple
 
 from live.life import traffic_model
 from live.life.cluster import LifeCluster
@@ -29,10 +31,21 @@ PROMISES = {
     5: "a followed node never returns to an endpoint that it has left, and its health ports are true",
     6: "verify is ok without a warning only if the rules are right and whatever updates them works",
     7: "a second run changes nothing, and the rules of another program are never touched",
-    8: "after each run, a follower still follows, unless a rollback has warned that it does not"}
+    8: "after each run, a follower still follows, unless a rollback has warned that it does not",
+    9: "no run changes the rules of a running kube-proxy",
+    10: "a result offers an undo only if there is something to undo, and each printed command works as typed"}
 #: A follower pauses for up to 30 seconds after a failure.
 _SECONDS = 60
 _HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
+
+
+class Printed(NamedTuple):
+    """A command in the output of a run."""
+
+    text: str
+    #: The playbook and the options of that run.
+    playbook: str
+    options: tuple
 
 
 class BrokenPromise(AssertionError):
@@ -62,7 +75,7 @@ def eventually(check):
 
 
 class World:
-    def __init__(self, stack, folder, log):
+    def __init__(self, stack, folder, log, counts):
         # Each check has more than 1,024 connections at once.
         resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
         self.model, self.network = FleetModel(), WindowNetwork(stack, ALL_NODES)
@@ -78,6 +91,12 @@ class World:
         self._newest_pod = {}
         #: The kinds of faults that an audit of this life has reported.
         self._audited = set()
+        #: The same as ``_newest_pod``, for the nodes with kube-proxy.
+        self._newest_proxied_pod = {}
+        #: The commands that runs have printed, each once.
+        self.printed = []
+        #: The situations that the steps have met, for the statistics.
+        self.counts = counts
 
     def move_pod(self):
         self.model.pod += 1
@@ -101,7 +120,8 @@ class World:
             self.cluster.export(self.controller.folder / "cluster.json", "default" if kind == "incomplete" else None)
             self.model.export = self.model.objects._replace(has_dns=kind != "incomplete")
 
-    def run(self, playbook, *options, by_host=None, **callbacks):
+    def run(self, playbook, *options, by_host=None, typed=(), **callbacks):
+        """Run a playbook, or the words ``typed`` with the inventory of that playbook."""
         def meanwhile():
             nonlocal next_move
             self.watch_endpoints()
@@ -111,14 +131,34 @@ class World:
 
         next_move = 0
         self.controller.write_inventory(self.model, self.machines, playbook, **by_host or {})
-        return self.controller.run(playbook, *options, meanwhile=meanwhile, **callbacks)
+        pod, proxied = self.model.pod, {host: self.machines[host].service_rules() for host in self.model.proxied}
+        run = self.controller.run(typed or ["ansible-playbook", "-i", "inventory.yml", playbook, *options],
+                                  meanwhile=meanwhile, **callbacks)
+        # At once, because kube-proxy repairs a Service when its pod moves.
+        self._watch_proxies()
+        for host in proxied.keys() & self.model.proxied if pod == self.model.pod else ():
+            changed = set(proxied[host]) ^ set(self.machines[host].service_rules())
+            demand(not changed, 9, f"{len(changed)} rules of {host} differ, such as {min(changed, default='')}")
+        for text in re.findall(r"(?m)\bansible-playbook -.*metal\.nodenet\..*?(?= *$)", run.text):
+            if text not in (printed.text for printed in self.printed):
+                self.printed.append(Printed(text, playbook, options))
+        return run
 
     def _pods_reached(self, hosts):
         attempts = [attempt for attempt in ATTEMPTS if attempt.service == "rolling" and attempt.host in hosts]
         return {attempt: int(ip_address(arrival.address)) - int(NUMBERED_PODS[version_of(arrival.address)][0])
                 for attempt, arrival in (self.network.working(attempts) if attempts else {}).items() if arrival.address}
 
+    def _watch_proxies(self):
+        hosts = self.model.proxied
+        earlier = {attempt: pod for attempt, pod in self._newest_proxied_pod.items() if attempt.host in hosts}
+        self._newest_proxied_pod = {**earlier, **self._pods_reached(hosts)}
+        for attempt, pod in earlier.items():
+            now = self._newest_proxied_pod[attempt]
+            demand(now >= pod, 9, f"{attempt.host} has gone back from pod {pod} to pod {now}")
+
     def watch_endpoints(self):
+        self._watch_proxies()
         followed = [host for host, node in self.model.nodes.items() if node.is_followed or node.keeps_objects]
         self._newest_pod = {attempt: pod for attempt, pod in self._newest_pod.items() if attempt.host in followed}
         for attempt, pod in self._pods_reached(followed).items():

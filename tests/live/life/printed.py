@@ -1,0 +1,52 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The step of a life that runs a command which an earlier run has printed."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+from live.life.world import demand
+
+
+class PrintedCommands:
+    """The method ``printed`` is a step."""
+
+    def __init__(self, world, windows):
+        self._world, self._model, self._windows = world, world.model, windows
+
+    def printed(self, number):
+        """Run a command as typed. ``number``: its place among all that this life has printed, from 0."""
+        world = self._world
+        # A shortened life can lack the run that has printed it.
+        if number >= len(world.printed):
+            return
+        text, playbook, options = world.printed[number]
+        run = world.run(playbook, *options, typed=shlex.split(text))
+        limit = next((option.partition("=")[2].split(",") for option in options if option.startswith("--limit=")),
+                     self._model.members)
+        strangers = run.count("ok").keys() - set(limit)
+        demand(not strangers, 10, f"the command contacts {sorted(strangers)}, which were not in its run")
+        if "metal.nodenet.rollback" in text:
+            outcome = self._check_undo(text, run, limit)
+            world.counts[f"printed undo {outcome}"] += 1
+        world.check_connections(3)
+
+    def _check_undo(self, text, run, limit):
+        """docs/runbook.md, "Select the run". Tell the model what the command must have done, and return that."""
+        model = self._model
+        # A run that has changed no node has no number.
+        number = model.run_ids.get(re.search(r"nodenet_rollback_run=(\S+)", text)[1])
+        hosts = [host for host in model.members if host in limit]
+        nodes = {host: model.nodes[host] for host in model.rules(hosts)}
+        if any(number in node.displaced for node in nodes.values()):
+            demand(run.code and "the state before it is gone" in run.flat, 10, "a displaced run is not refused")
+            return "was refused"
+        undone = [host for host, node in nodes.items() if node.undo and node.undo.run == number]
+        # Ansible fails if it cannot reach a host, or if the limit leaves none.
+        demand(not run.code or not nodes or len(nodes) < len(hosts), 10, "the undo has failed")
+        for host in undone:
+            self._windows.note_rollback(host, run, is_named=True)
+        return "undid its run" if undone else "had nothing to undo"
