@@ -73,6 +73,8 @@ class ActionModule(Step):
     def _compare(self, cluster: str, judges_losses: bool) -> HostChanges:
         modules, window = NodeModules(self, self.variables, cluster), Window.of_host(self.host)
         modules.counts_triable = window.tries_connections
+        if window.plan:
+            modules.include_system()
         plan, failure = check_node(modules, window, judges_losses)
         if failure:
             return HostChanges(self.host, error=error_of(failure), is_unreachable=bool(failure.get("unreachable_node")))

@@ -20,7 +20,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules 
     failure_of,
     task_result,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import demands_of_check
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import (
+    demands_of_check,
+    system_failure,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewStore
@@ -69,6 +72,8 @@ class ActionModule(Step):
         return modules.with_ansible_fields(failure or self._decide(modules, window, arguments))
 
     def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
+        if window.plan and (failure := system_failure(modules, window)):
+            return failure
         installed = {} if self._task.check_mode else install_packages(modules)
         if installed.get("failed"):
             return installed

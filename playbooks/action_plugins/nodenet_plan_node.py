@@ -8,9 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import Demands, NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan, plain
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan, plain, system_failure
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of, system_pins
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import later_refusals
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_PLAN, save_record
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import with_earlier_runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.running_batch import with_batch_warning
@@ -38,16 +40,23 @@ class ActionModule(Step):
         settings = WindowSettings.of_host(self.host)
         current_endpoints = settings.value("nodenet_current_endpoints")
         modules = NodeModules(self, self.variables, cluster)
+        modules.include_system()
         plan = NodePlan(dict(modules.run(Demands(is_judged_later=True, review=current_endpoints))))
         has_failed = any(result.get("failed") for result in plan.results.values())
-        pins = {}
+        pins, failure = {}, None
         if not has_failed:
             # Apply would refuse a variable that no module reads, too.
             check_node_values(self.variables)
+            failure = system_failure(modules)
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
-            pins = plain(pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan))
+            pins = plain({**pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan),
+                          **system_pins(modules.record.system_changes)})
             plan = plan._replace(results=modules.with_causes(*plan))
-        record = with_earlier_runs(modules, plan.record(self.host, modules.gate)._replace(pins=pins))
+        record = with_earlier_runs(modules, plan.record(self.host, modules.gate)._replace(
+            pins=pins, system=modules.record.system_changes, has_wrong_cluster=modules.record.has_wrong_cluster))
+        if failure:
+            record = HostChanges(self.host, error=failure["msg"])
+        record = record._replace(warnings=[*record.warnings, *later_refusals(settings)])
         save_record(OF_PLAN, with_batch_warning(record, settings, self.variables))
         FINISHED.add(self.host)
-        return shown_as_skipped(has_failed)
+        return shown_as_skipped(has_failed or bool(failure))

@@ -15,6 +15,7 @@ from ansible.utils.display import Display
 
 from ..module_utils.commands.prepare_node import MISSING
 from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ..module_utils.system.system_change import PACKAGE, SYSTEM_CHANGES
 from ..plugin_utils.change.journal.entries import JournalStep
 from ..plugin_utils.change.journal.written import entered_step
 from ..plugin_utils.change.look.clearance import stop_unless_allowed
@@ -138,6 +139,8 @@ class ActionModule(ActionBase):
             installed = self._install_with_new_lists(names, installed, variables)
         if installed.get("changed") and not installed.get("failed"):
             installed["notes"] = [f"{'would install' if self._task.check_mode else 'installed'} {', '.join(names)}."]
+            detail = "installed where missing" if arguments.get("packages") else "installed"
+            installed[SYSTEM_CHANGES] = [[PACKAGE, name, detail] for name in names]
         return installed
 
     def _with_python(self, result: Mapping[str, Any], variables: dict[str, Any]) -> dict[str, Any]:

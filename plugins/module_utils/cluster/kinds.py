@@ -36,9 +36,10 @@ ALLOW_EMPTY = "Set allow_empty: true if you want that"
 class MissingKindError(NetfilterError, ValueError):
     """The input lacks a kind that a run needs. An audit reports ``lack``, and does not compare the module's rules."""
 
-    def __init__(self, lack: str, consequence: str, advice: str = ALLOW_EMPTY) -> None:
+    def __init__(self, lack: str, consequence: str, advice: str = ALLOW_EMPTY, disproves_cluster: bool = False) -> None:
+        """``disproves_cluster``: the node shows that the cluster file is partial or old, so no node may get it."""
         super().__init__(f"{lack}. {consequence}. {advice}")
-        self.lack = lack
+        self.lack, self.disproves_cluster = lack, disproves_cluster
 
 
 def missing_kinds(items: Iterable[Any], needed: Sequence[str]) -> list[str]:

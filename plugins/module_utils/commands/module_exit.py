@@ -21,6 +21,8 @@ from .privileges import missing_privileges
 WARNINGS = "nodenet_warnings"
 #: The key of a failed result that stops a role before its first write.
 STOPS_ROLE = "stops_role"
+#: That of one which stops all hosts; see ``MissingKindError``.
+WRONG_CLUSTER = "nodenet_wrong_cluster"
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
@@ -57,7 +59,8 @@ def outcome_of(action: Callable[[], dict[str, Any]], params: Mapping[str, Any]) 
     except OutdatedAgentError as error:
         return {"msg": _message(params, error), "changed": False, AGENT_OUTDATED: True}, True
     except (NetfilterError, ValueError, PermissionError) as error:
-        return {"msg": _message(params, error), "changed": False}, True
+        proof = {WRONG_CLUSTER: True} if getattr(error, "disproves_cluster", False) else {}
+        return {"msg": _message(params, error), "changed": False, **proof}, True
 
 
 def _message(params: Mapping[str, Any], error: Exception) -> str:

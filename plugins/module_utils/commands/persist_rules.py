@@ -17,6 +17,7 @@ from ..option_table import option
 from ..state_dir import FOLLOW
 from ..stored.format import StateError
 from ..system.changes import SystemChanges
+from ..system.system_change import AGENT
 from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
 from ..system.units import SystemdUnits, service_manager
 from . import node_agent
@@ -26,6 +27,7 @@ _HEALING = (HEAL_TIMER, HEAL_SERVICE)
 _AGENT_CHANGES = {"present": "the node agent of this version is installed",
                   "absent": "the node agent and its data are removed",
                   "forgotten": "last-applied configurations are deleted"}
+_LISTED = {"present": "this version is installed", "absent": "removed", "forgotten": "stops restoring rules"}
 
 
 @dataclass(frozen=True)
@@ -77,6 +79,7 @@ def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callabl
     result = node_agent.run(node_agent.NodeAgentOptions.from_params(options.to_params(), options.check_mode), warn)
     if result["changed"]:
         changes.describe(f"{options.state_dir}: {_AGENT_CHANGES[options.state]}")
+        changes.list_change(AGENT, "", _LISTED[options.state])
     return result
 
 

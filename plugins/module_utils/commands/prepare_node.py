@@ -18,13 +18,12 @@ from ..state_dir import read_text
 from ..stored.format import StateError
 from ..system.advertisements import advertised_links
 from ..system.changes import SystemChanges
-from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, needs_route_localnet, read_service_rules
+from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, ServiceRules, needs_route_localnet, read_service_rules
 from ..system.sysctl_files import override_warnings, path_of, saved_value, with_value
+from ..system.system_change import KERNEL_MODULE, SYSCTL
 
 #: The key of a result that asks the action plugin for packages. The module has then changed nothing.
 MISSING = "missing"
-#: In the steps of a role, such a result has under this key whether the module would change anything else.
-CHANGES_MORE = "changes_more"
 #: The names of kernel modules in that result. xt_comment stands for all that iptables needs.
 XT_COMMENT, BR_NETFILTER = "xt_comment.ko", "br_netfilter.ko"
 
@@ -80,20 +79,24 @@ _BRIDGE_CALLS = [_Sysctl(f"net.bridge.bridge-nf-call-{tool}", "prerequisites_bri
                  for tool, family in (("iptables", "IPv4"), ("ip6tables", "IPv6"))]
 _ROUTE_LOCALNET = _Sysctl("net.ipv4.conf.all.route_localnet", "prerequisites_route_localnet",
                           "node ports do not accept connections to loopback addresses")
+_ACCEPT_REDIRECTS = _IP_FORWARD._replace(name="net.ipv4.conf.all.accept_redirects", value="0")
 #: What the kernel also sets when one of them changes.
 _ALSO_SET = {_IP_FORWARD: ("ipv4/conf/*/forwarding", "ipv4/conf/all/accept_redirects"),
              _IPV6_FORWARDING: ("ipv6/conf/*/forwarding",)}
 
 
 def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
-        save_old: Callable[[str, str | None], None] | None = None) -> dict[str, Any]:
-    """Run the module and return its result. ``save_old``: see ``SystemChanges``. Raises ``NetfilterError``."""
+        save_old: Callable[[str, str | None], None] | None = None, rules: ServiceRules | None = None) -> dict[str, Any]:
+    """Run the module and return its result. Raises ``NetfilterError``.
+
+    ``save_old``: see ``SystemChanges``. ``rules``: in check mode, those that an earlier step would have written.
+    """
     changes = SystemChanges(options.check_mode, save_old)
     if options.state == "absent":
         changes.remove_file(options.sysctl_file)
         changes.remove_file(options.modules_file)
     elif options.stage == AFTER_RULES:
-        if _wants_route_localnet(options, warn):
+        if _wants_route_localnet(options, warn, rules):
             _set_sysctls([], [_ROUTE_LOCALNET], options.sysctl_file, changes, warn)
     else:
         accept_ra = _accept_ra_sysctls() if options.ipv6_forwarding else []
@@ -101,9 +104,9 @@ def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
             required, optional = _missing(options)
             if options.packages or required or optional:
                 return {"changed": False, MISSING: {"required": required, "optional": optional}}
-        if options.br_netfilter:
-            _load_br_netfilter(options.modules_file, changes)
-        _set_sysctls(accept_ra, _enabled_sysctls(options, warn), options.sysctl_file, changes, warn)
+        has_loaded = options.br_netfilter and _load_br_netfilter(options.modules_file, changes)
+        _set_sysctls(accept_ra, _enabled_sysctls(options, warn), options.sysctl_file, changes, warn,
+                     _BRIDGE_CALLS if has_loaded else ())
     return changes.result(with_diff)
 
 
@@ -158,25 +161,32 @@ def _is_br_netfilter_loaded() -> bool:
     return os.path.exists("/sys/module/br_netfilter/initstate")
 
 
-def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> None:
+def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
+    """Return whether this run loads the module."""
     if _is_br_netfilter_loaded():
         changes.write_own_file(modules_file, _MODULES_TEXT)
     elif _has_br_netfilter():
-        return
+        return False
     elif changes.check_mode and not find_tool("modprobe"):
         changes.notes.append("without modprobe, check mode cannot tell whether the kernel module br_netfilter is "
                              "available. If it is, a real run loads it and sets its sysctls.")
+        changes.list_change(KERNEL_MODULE, "br_netfilter", "loaded if it is available")
     elif _can_load("br_netfilter"):
         changes.record("br_netfilter", "not loaded\n", "loaded\n")
+        changes.list_change(KERNEL_MODULE, "br_netfilter", "loaded")
+        for sysctl in _BRIDGE_CALLS:
+            changes.list_change(SYSCTL, sysctl.name, f"none → {sysctl.value}")
         # To load it switches these on. With all of them off, it has no effect.
         for tool in ("iptables", "ip6tables", "arptables"):
             changes.before_change(f"/proc/sys/net/bridge/bridge-nf-call-{tool}", "0")
         if not changes.check_mode:
             run_tool([find_tool("modprobe") or "modprobe", "br_netfilter"])
         changes.write_own_file(modules_file, _MODULES_TEXT)
+        return True
     else:
         changes.notes.append("the kernel module br_netfilter is not available. iptables does not see packets between "
                              "pods on the same bridge. If this is a container, load the module on its host.")
+    return False
 
 
 def _enabled_sysctls(options: PrepareOptions, warn: Callable[[str], None]) -> list[_Sysctl]:
@@ -192,11 +202,12 @@ def _enabled_sysctls(options: PrepareOptions, warn: Callable[[str], None]) -> li
     return sysctls
 
 
-def _wants_route_localnet(options: PrepareOptions, warn: Callable[[str], None]) -> bool:
+def _wants_route_localnet(options: PrepareOptions, warn: Callable[[str], None],
+                          rules: ServiceRules | None = None) -> bool:
     if options.route_localnet != "auto":
         return options.route_localnet == "always"
     try:
-        return needs_route_localnet(read_service_rules(), options.stage)
+        return needs_route_localnet(rules or read_service_rules(), options.stage)
     except NetfilterError as error:
         warn(f"{_ROUTE_LOCALNET.name} is not set, because the service rules cannot be read: {error}. If node ports "
              f"must accept connections to loopback addresses, set {_ROUTE_LOCALNET.variable} to always")
@@ -209,12 +220,15 @@ def _current_value(sysctl: _Sysctl) -> str | None:
 
 
 def _set_sysctls(first: Sequence[_Sysctl], others: Sequence[_Sysctl], path: str, changes: SystemChanges,
-                 warn: Callable[[str], None]) -> None:
-    """Set sysctls now and at boot. ``first``: those without which no other one may be set."""
+                 warn: Callable[[str], None], new: Sequence[_Sysctl] = ()) -> None:
+    """Set sysctls now and at boot.
+
+    ``first``: those without which no other one may be set. ``new``: those that a new kernel module has switched on.
+    """
     text, errors = read_text(path) or "", []
     # The kernel deletes the routes from advertisements at the moment when forwarding is switched on.
     for sysctl in (*first, *others):
-        current = _current_value(sysctl)
+        current = _current_value(sysctl) or (sysctl.value if sysctl in new and changes.check_mode else None)
         if current is None:
             changes.notes.append(f"{sysctl.name} does not exist and is not set. Without it, {sysctl.consequence}.")
             continue
@@ -239,6 +253,9 @@ def _set_sysctls(first: Sequence[_Sysctl], others: Sequence[_Sysctl], path: str,
 def _set_now(sysctl: _Sysctl, current: str, changes: SystemChanges) -> None:
     if current == sysctl.value:
         return
+    changes.list_change(SYSCTL, sysctl.name, f"{current} → {sysctl.value}")
+    if sysctl == _IP_FORWARD and (redirects := _current_value(_ACCEPT_REDIRECTS)) not in (None, "0"):
+        changes.list_change(SYSCTL, _ACCEPT_REDIRECTS.name, f"{redirects} → 0")
     if not changes.check_mode:
         for path in (path for pattern in _ALSO_SET.get(sysctl, ()) for path in glob.glob(f"/proc/sys/net/{pattern}")):
             # Forwarding of all links is restored first, because that sets these again.

@@ -28,9 +28,10 @@ from ..reconcile.context import WriteNeeded
 from ..reconcile.owner import is_followed_node
 from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
 from ..state_dir import StateDir
-from ..system.localnet import BEFORE_RULES
+from ..system.localnet import AFTER_RULES, BEFORE_RULES, ServiceRules, planned_service_rules
+from ..system.system_change import SYSTEM_CHANGES
 from .last_rules import TAKING_PORTS
-from .module_exit import STOPS_ROLE, WARNINGS, exit_with, outcome_of
+from .module_exit import STOPS_ROLE, WARNINGS, WRONG_CLUSTER, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
 
@@ -58,7 +59,7 @@ def main() -> None:
         run.find_cut_bridges(request["bridge_calls"])
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
               kube_proxy_mode=run.proxy_mode, warnings_before_write=run.warnings_before_write, outlook=outlook,
-              locks_out=run.locks_out, other_guard=_other_guard(steps))
+              concerns_others=run.concerns_others, other_guard=_other_guard(steps))
 
 
 def _other_guard(steps: Sequence[_Step]) -> _Result:
@@ -80,7 +81,7 @@ class _StepsRun:
         #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
         self.proxy_mode = ""
         self.warnings_before_write: list[str] = []
-        self.locks_out = False
+        self.concerns_others = False
         self._open_results: dict[str, OpenResult] = {}
         #: The state directory and the run of the guard that this execution has armed.
         self._guard: tuple[StateDir, str] | None = None
@@ -88,8 +89,8 @@ class _StepsRun:
     def look(self, steps: Sequence[_Step], finds_lockouts: bool, is_judged: bool) -> None:
         """Fill ``results``, and write nothing.
 
-        ``finds_lockouts``: other hosts must not write if this one would lock Ansible out. ``is_judged``: a verdict
-        needs the changes of a real run.
+        ``finds_lockouts``: other hosts must not write if this one would lock Ansible out, or finds the export wrong.
+        ``is_judged``: a verdict needs the changes of a real run.
         """
         rest = self._look(steps)
         if self._is_check:
@@ -183,13 +184,13 @@ class _StepsRun:
         changes_host = self.results.get(BEFORE_RULES, {}).get("changed")
         for step in steps:
             options = step["options"]
-            seeks_lockout = finds_lockouts and step["module"] in TAKING_PORTS and options.get("keep_reachable")
-            if step["module"] in MODULE_ORDER and (options.get("blanks") or changes_host or seeks_lockout):
+            is_needed = options.get("blanks") or changes_host or (finds_lockouts and _can_concern_others(step))
+            if step["module"] in MODULE_ORDER and is_needed:
                 result = self.results.get(step["name"]) or self._checked(step)
-                self.locks_out |= LOCKOUTS in result
+                self.concerns_others |= LOCKOUTS in result or WRONG_CLUSTER in result
                 if OBSTACLE in result:
                     self.results[step["name"]] = {**_FAILED, "msg": result[OBSTACLE], STOPS_ROLE: True}
-                elif result.get("failed") and options.get("blanks"):
+                elif result.get("failed") and options.get("blanks") and WRONG_CLUSTER not in result:
                     self.results[step["name"]] = {**result, STOPS_ROLE: True}
 
     def _checked(self, step: _Step) -> _Result:
@@ -259,14 +260,26 @@ class _StepsRun:
     def _prepare(self, run: Callable[..., _Result], options: Any, *arguments: Any) -> _Result:
         """Run ``prepare_node``. Under a guard, it saves each old value first."""
         from ..agent.commit_confirm import old_settings
-        from .prepare_node import CHANGES_MORE, MISSING
+        from .prepare_node import MISSING
         if self._guard and not options.check_mode:
             with old_settings.saving(*self._guard) as save:
                 return run(options, *arguments, save)
-        result = run(options, *arguments)
+        result = run(options, *arguments, rules=self._planned_rules() if options.stage == AFTER_RULES else None)
         if MISSING in result:
-            result[CHANGES_MORE] = run(replace(options, install=False), False, lambda _warning: None)["changed"]
+            result[SYSTEM_CHANGES] = run(replace(options, install=False), False, lambda _warning: None)[SYSTEM_CHANGES]
         return result
+
+    def _planned_rules(self) -> ServiceRules | None:
+        """Return the service rules that a check has planned; None if they stay as they are."""
+        checked = self._open_results.get("kube_nat_chains")
+        return planned_service_rules(checked.result.plans) if checked else None
+
+
+def _can_concern_others(step: _Step) -> bool:
+    """Return whether a module can lock Ansible out, or find from Calico's rules that an export is partial or old."""
+    module, options = step["module"], step["options"]
+    return bool((module in TAKING_PORTS and options.get("keep_reachable"))
+                or (module != "kube_nat_chains" and options.get("cluster_sha256")))
 
 
 def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:

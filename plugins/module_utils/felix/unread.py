@@ -63,7 +63,8 @@ def refuse_loss(options: CalicoOptions, context: RunContext, option: str, object
         is_inline = options.has_inline_data and option in options.INPUTS
         source = f"{option}: the list" if is_inline else f"cluster: {options.cluster}"
         advice = advice_for_last_entry(options) if option in options.INPUTS else ALLOW_EMPTY
-        raise MissingKindError(describe_missing(source, kinds[:1]), consequence, advice)
+        raise MissingKindError(describe_missing(source, kinds[:1]), consequence, advice,
+                               disproves_cluster=not is_inline)
 
 
 def advice_for_last_entry(options: CalicoOptions) -> str:
@@ -101,11 +102,11 @@ def _lost_option(options: CalicoOptions, name: str, earlier: EarlierRuns) -> Mis
     lack = describe_missing(f"cluster: {options.cluster}", ["FelixConfiguration"])
     consequence = f"The rules of this node need the option {name}, and this run would reset it to its default"
     if name != "enabled":
-        return MissingKindError(lack, consequence)
+        return MissingKindError(lack, consequence, disproves_cluster=True)
     # An inline list switches floating IPs on by itself.
     lists = [option for option in options.INPUTS if option != "cluster" and earlier.params.get(option)]
     if not lists:
-        return MissingKindError(lack, consequence, advice_for_last_entry(options))
+        return MissingKindError(lack, consequence, advice_for_last_entry(options), disproves_cluster=True)
     return MissingKindError(
         f"{lists[0]}: this list gave the node its floating IPs, and is no longer set",
         f"To remove the last one, set {lists[0]}: []", "To take them from the cluster instead, set enabled: true")

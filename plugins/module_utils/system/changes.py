@@ -13,6 +13,7 @@ from typing import Any
 
 from ..state_dir import read_text, write_atomically
 from ..stored.format import StateError
+from .system_change import FILE, SYSTEM_CHANGES, UNIT, SystemChange
 
 _MODE = 0o644
 _SELINUX_LABEL = "security.selinux"
@@ -28,13 +29,22 @@ class SystemChanges:
         #: Sentences that the task shows.
         self.notes: list[str] = []
         self._diffs: list[dict[str, str]] = []
+        self._listed: list[SystemChange] = []
 
     def result(self, with_diff: bool) -> dict[str, Any]:
         """Return the result of the module."""
-        result: dict[str, Any] = {"changed": self.changed, "notes": self.notes}
+        result: dict[str, Any] = {"changed": self.changed, "notes": self.notes,
+                                  SYSTEM_CHANGES: [list(change) for change in self._listed]}
         if with_diff and self._diffs:
             result["diff"] = self._diffs
         return result
+
+    def list_change(self, kind: str, name: str, detail: str) -> None:
+        """Add a change to those that a review shows."""
+        self._listed.append(SystemChange(kind, name, detail))
+
+    def _list_file(self, path: str, detail: str, is_unit: bool = False) -> None:
+        self.list_change(*((UNIT, os.path.basename(path)) if is_unit else (FILE, path)), detail)
 
     def record(self, subject: str, before: str, after: str) -> None:
         """Record a change that the caller makes."""
@@ -51,11 +61,12 @@ class SystemChanges:
         if self._save_old and not self.check_mode:
             self._save_old(path, content)
 
-    def write_own_file(self, path: str, text: str) -> bool:
+    def write_own_file(self, path: str, text: str, is_unit: bool = False) -> bool:
         """Write a file that belongs to root, and that all can read. Return whether it has changed."""
         before = read_text(path)
         if before == text and _has_own_permissions(path):
             return False
+        self._list_file(path, "created" if before is None else "changed", is_unit)
         if before == text:
             self.describe(f"{path} gets its owner and mode back")
         else:
@@ -74,6 +85,7 @@ class SystemChanges:
         if before is None:
             self.write_own_file(os.path.realpath(path), text)
             return
+        self._list_file(os.path.realpath(path), "changed")
         self.record(path, before, text)
         self.before_change(path, before)
         if self.check_mode:
@@ -87,10 +99,11 @@ class SystemChanges:
             with contextlib.suppress(OSError):
                 os.setxattr(target, _SELINUX_LABEL, label)
 
-    def remove_file(self, path: str) -> None:
+    def remove_file(self, path: str, is_unit: bool = False) -> None:
         """Remove a file, if it exists."""
         if not os.path.lexists(path):
             return
+        self._list_file(path, "removed", is_unit)
         self.record(path, read_text(path) or "", "")
         if self.check_mode:
             return

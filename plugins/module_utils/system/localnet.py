@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from enum import Enum
+from typing import Any
 
 from ..kube_proxy.iptables.read_options import accepts_localhost
 from ..netfilter.errors import BackendError
@@ -50,6 +51,11 @@ def classify(chains: Sequence[Iterable[str]], has_nftables_mode: bool) -> Servic
     if chains or has_nftables_mode:
         return ServiceRules.WITHOUT_LOCALHOST
     return ServiceRules.MISSING
+
+
+def planned_service_rules(plans: Iterable[Any]) -> ServiceRules:
+    """Return the kind of service rules that a node has after the ``DataplanePlan`` objects of kube-proxy's module."""
+    return classify([after for plan in plans for _before, after in plan.rules_in(_SERVICES)], False)
 
 
 def read_service_rules() -> ServiceRules:

@@ -13,10 +13,13 @@ from ..netfilter.errors import ToolError, ToolTimeoutError
 from ..netfilter.kernel.process import find_tool, run_tool
 from ..state_dir import read_text
 from .changes import SystemChanges
+from .system_change import UNIT
 
 #: systemctl is ended after 20 idle seconds, but systemd gives a service 90 to start or stop. A new call waits for the
 #: same job.
 _CALLS = 6
+#: What a review says about a unit, by the command of systemctl.
+_LISTED = {"enable": "enabled", "disable": "disabled", "start": "started", "restart": "started", "stop": "stopped"}
 _RUNNING = ("active", "activating", "reloading")
 
 
@@ -41,7 +44,7 @@ class SystemdUnits:
 
     def write(self, name: str, text: str) -> bool:
         """Write the file of a unit, and return whether it has changed."""
-        return self._changes.write_own_file(self._path(name), text)
+        return self._changes.write_own_file(self._path(name), text, is_unit=True)
 
     def enable(self, name: str) -> None:
         """Let a unit start at boot."""
@@ -70,12 +73,14 @@ class SystemdUnits:
         # Healing fails if the agent is removed while it runs. systemd lists a failed unit even without its file.
         self.change("reset-failed", "nodenet-*")
         for name in installed:
-            self._changes.remove_file(self._path(name))
+            self._changes.remove_file(self._path(name), is_unit=True)
         self.change("daemon-reload")
 
     def change(self, *arguments: str) -> None:
         """Run a command of systemctl that changes something."""
         self._changes.describe(f"systemctl {' '.join(arguments)}")
+        if arguments[0] in _LISTED:
+            self._changes.list_change(UNIT, arguments[1], _LISTED[arguments[0]])
         if self._changes.check_mode:
             return
         for _call in range(_CALLS - 1):

@@ -3,7 +3,7 @@
 - name: Review all hosts
   check_mode: true
   vars:
-    nodenet_has_look: true
+    nodenet_has_look: review
   block:
     - name: Begin the review
       ansible.builtin.import_tasks: begin_review.yml

@@ -163,7 +163,7 @@ def _check_has_left(mapping: NamedMapping, old: str, options: FloatingIPOptions,
         f"{mapping.place}: endpoint: {mapping.pod!r}: the floating IP {mapping.external.text} leads to a pod at {old}, "
         "which this node still has, but no Pod of the cluster's objects has that address",
         "So the export is partial or old, and the rule stays",
-        "Export all Pods again, without a selector: kubectl get pods -A -o yaml")
+        "Export all Pods again, without a selector: kubectl get pods -A -o yaml", disproves_cluster=True)
 
 
 def describe_moves(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext) -> Iterator[str]:

@@ -51,6 +51,9 @@ class HostProgress:
     running: set[str] = field(default_factory=set)
     #: The steps without a guard that have changed something.
     changed: list[str] = field(default_factory=list)
+    #: Those that have done more than to store a configuration, and what they have changed besides rules.
+    effective: set[str] = field(default_factory=set)
+    system: list[str] = field(default_factory=list)
     turns: list[HostTurn] = field(default_factory=list)
     #: What a step without a guard or a playbook has said about it, and why Ansible has dropped it.
     outcome: Outcome | None = None
@@ -97,6 +100,8 @@ class HostProgress:
         self.running.discard(name)
         if details.get("changed"):
             self.changed.append(name)
+            self.effective.update(() if details.get("only_stored") else [name])
+            self.system += details.get("system", ())
         if status == StepStatus.FAILED:
             self.outcome = Outcome(outcomes.REFUSED if details.get("refused") else outcomes.FAILED, details["error"])
         elif step == JournalStep.LOOK:
@@ -130,10 +135,23 @@ class HostProgress:
                                     for module in turn.member.details.get("changes", ()))}
         return [module for module in MODULE_ORDER if module in changed]
 
+    def rule_modules(self) -> str:
+        """Return the names of those that have changed rules."""
+        writes = (turn.member.details for turn in self.turns if not turn.is_undone)
+        effective = self.effective.union(module for write in writes for module in write.get("changes", ())
+                                         if module not in write.get("only_stored", ()))
+        return ", ".join(module for module in MODULE_ORDER if module in effective)
+
     def kept(self) -> Outcome:
         """Return what the node keeps of the command."""
-        if modules := self.modules():
-            return Outcome(outcomes.CHANGED, ", ".join(modules))
+        turns = [turn.member for turn in self.turns if not turn.is_undone]
+        system = ", ".join(dict.fromkeys([*(title for member in turns if member.is_confirmed
+                                            for title in member.details.get("system", ())), *self.system]))
+        rules = self.rule_modules()
+        if rules or system:
+            return Outcome(outcomes.CHANGED, "; ".join(filter(None, [rules or "no rules", system])))
+        if self.modules():
+            return Outcome(outcomes.CHANGED, "only the stored configuration")
         has_changes = self.changed or any(SYSCTLS in turn.wrote for turn in self.turns)
         return outcomes.WITHOUT_RULES if has_changes else Outcome(outcomes.UNCHANGED)
 

@@ -226,7 +226,8 @@ def written_modules(entries: Sequence[JournalEntry]) -> dict[str, list[str]]:
 def describe_written(entries: Sequence[JournalEntry]) -> str:
     """Return the sentence for a refusal, without its full stop."""
     hosts_by_modules = defaultdict(list)
-    for host, modules in written_modules(entries).items():
-        hosts_by_modules[", ".join(modules)].append(host)
+    for name, host in sorted(result_of(entries).hosts.items()):
+        if host.modules():
+            hosts_by_modules[host.rule_modules() or "the stored configuration"].append(name)
     written = first_of((f"{modules} on {compact_hosts(hosts)}" for modules, hosts in hosts_by_modules.items()), "; ")
     return f"This run has already written {written}" if written else "No node was changed"

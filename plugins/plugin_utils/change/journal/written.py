@@ -12,6 +12,8 @@ from ansible.errors import AnsibleError
 
 from ....module_utils.messages import first_names, printable
 from ....module_utils.reconcile.result import HELD_ADDRESSES
+from ....module_utils.system.system_change import system_changes_in
+from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.report.results import error_of
 from .entries import JournalStep, StepStatus, all_entries, enter
@@ -28,7 +30,8 @@ def entered_step(host: str, name: str, run: Callable[[], dict[str, Any]], title:
         raise
     failure = {"error": f"{title}{error_of(result)}"} if result.get("failed") else {}
     enter(JournalStep.UNGUARDED, host, StepStatus.FAILED if failure else StepStatus.PASSED, name=name,
-          changed=bool(result.get("changed")) and not result.get("rolled_back"), **failure)
+          changed=bool(result.get("changed")) and not result.get("rolled_back"), only_stored=only_stores(result),
+          system=[change.short_title for change in system_changes_in(result)], **failure)
     return result
 
 

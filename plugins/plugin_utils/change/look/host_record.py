@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 from ansible import context
 from ansible.utils.display import Display
 
-from ....module_utils.commands.prepare_node import CHANGES_MORE
 from ....module_utils.system.localnet import BEFORE_RULES
+from ....module_utils.system.system_change import SYSTEM_CHANGES, SystemChange
 from ....module_utils.text_enum import TextEnum
 from ...common.host_notes import HostNotes
 
@@ -108,8 +108,12 @@ class HostRecord:
     results: dict[str, StepResult] = field(default_factory=dict)
     #: The outlook, if the last execution has returned it.
     outlook: dict[str, Any] | None = None
-    #: Whether that execution, in a real run, has found that a later step would lock Ansible out.
-    locks_out: bool = False
+    #: Whether that execution, in a real run, has found a reason to stop all hosts: a lockout, or a wrong export.
+    concerns_others: bool = False
+    #: Whether a module has failed because the node shows that its cluster file is partial or old.
+    has_wrong_cluster: bool = False
+    #: What each step besides the modules changes, as far as ``note_system_changes`` has found it.
+    changes_by_step: dict[str, list[Any]] = field(default_factory=dict)
     #: The ``judged_digest`` of the options of each module that the next verdict covers.
     judged: dict[str, str] = field(default_factory=dict)
     #: The same after a verdict has let the host write.
@@ -147,7 +151,12 @@ class HostRecord:
     def sets_sysctls(self) -> bool:
         """Whether the look has found that the prerequisites change sysctls, a kernel module or their files."""
         known = self.results.get(BEFORE_RULES)
-        return bool(known and (known.result.get("changed") or known.result.get(CHANGES_MORE)))
+        return bool(known and known.result.get(SYSTEM_CHANGES))
+
+    @property
+    def system_changes(self) -> list[SystemChange]:
+        """The changes of all those steps."""
+        return list(dict.fromkeys(SystemChange(*change) for found in self.changes_by_step.values() for change in found))
 
     @property
     def review(self) -> str:

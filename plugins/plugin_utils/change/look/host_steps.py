@@ -18,6 +18,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.installed_agent import AGENT_OUTDATED
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.messages import printable
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
@@ -169,6 +170,10 @@ class HostSteps:
                 break
         return guesses
 
+    def options(self, step: str) -> Options:
+        """Return the options of a step that is no module."""
+        return self._options(step, self._variables.of_values({**HOST_DEFAULTS, **self._variables.raw}))
+
     def _options(self, step: str, variables: Variables) -> Options:
         if step in MODULE_ORDER:
             return self._module_options(step, variables)
@@ -205,7 +210,7 @@ class HostSteps:
             return outcome
         self._outcomes.append(outcome)
         record = self._record
-        record.outlook, record.locks_out = outcome["outlook"], outcome["locks_out"]
+        record.outlook, record.concerns_others = outcome["outlook"], outcome["concerns_others"]
         if not requests.keys().isdisjoint(MODULE_ORDER):
             record.other_guard, record.seconds = outcome["other_guard"], time.monotonic() - start
         for warning in outcome["warnings_before_write"]:
@@ -216,6 +221,7 @@ class HostSteps:
 
     def _keep(self, step: str, request: RuleRequest, outcome: Mapping[str, Any]) -> None:
         result, is_module = outcome["step_results"][step], step in MODULE_ORDER
+        self._record.has_wrong_cluster |= bool(result.pop(WRONG_CLUSTER, False))
         if NEWER_PYTHON in outcome:
             result[NEWER_PYTHON] = outcome[NEWER_PYTHON]
         if outcome["kube_proxy_mode"] and "kube_proxy_mode" in request.arguments:

@@ -18,6 +18,7 @@ from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.reconcile.result import CAUSES, OBSTACLE, edits_in
+from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
 from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import remove_sent_files, task_of
@@ -141,7 +142,7 @@ class NodeModules:
         return True
 
     def _prepares(self) -> bool:
-        return self._is_whole() and needs_prerequisites(self.variables)
+        return needs_prerequisites(self.variables)
 
     def _outlook_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         if any(arguments.get("saves") for arguments in sent.values()):
@@ -177,6 +178,12 @@ class NodeModules:
                 return {"failed": True, "refused": True,
                         "msg": f"{module}: {self.options(module).name_variables(known.result[OBSTACLE])}"}
         return {}
+
+    def include_system(self) -> None:
+        """Let the execution of ``run`` also check the other steps of apply. Raises ``ValueError``."""
+        steps = steps_of_node(self.variables, self.names(), prepares=True, persists=True)
+        # An execution covers only the steps that follow its first one.
+        self.record.steps = sorted(steps, key=lambda step: step == BEFORE_RULES)
 
     def look_at_steps(self, demands: Demands, is_check: bool, finds_lockouts: bool = False,
                       is_judged: bool = False) -> None:

@@ -9,6 +9,8 @@ import json
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
+from ansible.errors import AnsibleError
+
 from ...common.report.groups import module_result
 from ...common.report.results import OUTLOOK, recordable
 from ..judge.gate import Gate
@@ -16,6 +18,7 @@ from ..judge.losses import ShownLosses
 from ..pin.window import Window
 from ..records.host_changes import HostChanges
 from .modules import Demands, NodeModules, failure_of
+from .system_changes import note_system_changes
 
 
 class NodePlan(NamedTuple):
@@ -55,8 +58,14 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
         if result.get("failed"):
             return plan, failure_of(name, result)
         plan.results[name] = result
-    if problem := window.node_problem(modules.host, plan.results, modules):
-        return plan, refused_task(problem)
+    failure = refused_task(window.node_problem(modules.host, plan.results, modules))
+    if not failure and (window.plan or is_summarised):
+        failure = system_failure(modules, window)
+    return (plan, failure) if failure else _with_outlook(plan, modules, window, needs_outlook, is_summarised)
+
+
+def _with_outlook(plan: NodePlan, modules: NodeModules, window: Window, needs_outlook: bool,
+                  is_summarised: bool) -> tuple[NodePlan, dict[str, Any] | None]:
     has_gate = window.compares_losses or modules.needs_verdict
     is_gate = has_gate and plan.changes_rules
     if needs_outlook or is_gate or (is_summarised and (plan.changes_rules or modules.traces_paths)):
@@ -66,6 +75,16 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
     if plan.outlook and plan.outlook.get("failed"):
         return plan, failure_of(OUTLOOK, plan.outlook)
     return plan, refused_task(window.loss_problem(modules.host, *plan))
+
+
+def system_failure(modules: NodeModules, window: Window | None = None) -> dict[str, Any] | None:
+    """Note the changes besides the rules. Return the result of a failed task if one fails, or was not planned."""
+    try:
+        note_system_changes(modules)
+    except AnsibleError as error:
+        return {"failed": True, "msg": error.message}
+    plan = window.plan if window else None
+    return refused_task(plan.system_problem(modules.host, modules.record.system_changes)) if plan else None
 
 
 def plain(value: Any) -> Any:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Protocol
 
@@ -19,8 +19,10 @@ from ....module_utils.messages import first_names
 from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
+from ....module_utils.system.system_change import SystemChange
 from ...common.cluster.file import load_items
 from ...common.plan_value import name_of_plan
+from ...common.report.system_lines import system_lines
 from ...common.report.values import first_of
 from ...common.variables.protections import PROTECTING, protects_less
 from ...common.variables.settings import KUBE_PROXY, Options
@@ -131,6 +133,13 @@ class EnforcedPlan:
                        for text in changed_entries(name, planned.get(name), outlook)]
         return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *self._older_objects(host, results),
                          *entries, *(text for texts in problems.values() for text in texts)], "; ")
+
+    def system_problem(self, host: str, changes: Iterable[SystemChange]) -> str:
+        """Compare the changes besides the rules with the plan. One that is already made does not count."""
+        shown = self._pinned("host", host)
+        lines = system_lines(change for change in changes if shown is not None and change.title not in shown)
+        texts = first_of(map(": ".join, lines), "; ")
+        return texts and f"the plan did not show these changes of the host: {texts}"
 
     def _older_objects(self, host: str, results: _Results) -> Iterator[str]:
         shown = self._pinned("older", host) or {}

@@ -8,12 +8,14 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
+from ....module_utils.system.system_change import SystemChange
+from ...common.report.system_lines import by_object
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import Options, role_variables
 from ...common.variables.variable_table import VARIABLES, Pin
@@ -50,12 +52,17 @@ def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: M
     return pins
 
 
+def system_pins(changes: Iterable[SystemChange]) -> Pins:
+    """Return the part of the pins that only a review of the whole node has."""
+    return {"host": {change.title: change.detail for change in by_object(changes)}}
+
+
 def joined_pins(earlier: Pins, later: Pins) -> Pins:
     """Return the pins of two roles. ``parts`` has the same number for the modules of one role."""
     if not earlier or "own_changes" not in later:
         return later or earlier
     parts = earlier.get("parts") or dict.fromkeys(earlier["options"], 0)
-    return {**{name: {**earlier.get(name, {}), **pinned} for name, pinned in later.items()},
+    return {**{name: {**earlier.get(name, {}), **pinned} for name, pinned in {**earlier, **later}.items()},
             "parts": {**parts, **dict.fromkeys(later["options"], max(parts.values()) + 1)},
             "play": {**later["play"],
                      "variables": sorted({*earlier["play"]["variables"], *later["play"]["variables"]})},

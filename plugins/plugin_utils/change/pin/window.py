@@ -114,6 +114,19 @@ class Window:
             yield "a guard: remove nodenet_commit_confirm: false"
 
 
+def later_refusals(settings: WindowSettings) -> list[str]:
+    """Return a warning if apply would refuse the settings of a plan. It may still get other variables."""
+    if settings.problems:
+        # The description of the window calls them unknown. Their errors can quote secrets.
+        return []
+    values = {**settings.values, "nodenet_plan": "this plan"}
+    try:
+        Window(settings._replace(values=values)).check_protections()
+    except ValueError as error:
+        return [f"with these variables, apply refuses the plan: {error}"]
+    return []
+
+
 def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> dict[str, Window]:
     """Return the window of each host. Raises ``ValueError`` or ``StateError`` if one must stop the whole run."""
     windows: dict[str, Window] = {}

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.system.system_change import SystemChange
 from ...common.report.groups import ModuleResult, error_lines
 from ..judge.evidence import HostEvidence, JointResult
 from ..judge.losses import ShownLosses
@@ -40,6 +41,10 @@ class HostChanges(NamedTuple):
     warnings: Sequence[str] = ()
     #: For a guarded write: see ``HostRecord.sets_sysctls``.
     sets_sysctls: bool = False
+    #: What changes besides rules and their stored configuration.
+    system: Sequence[SystemChange] = ()
+    #: See ``HostRecord``.
+    has_wrong_cluster: bool = False
 
     @classmethod
     def of_modules(cls, host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> HostChanges:

@@ -35,13 +35,16 @@ class EntryKind(TextEnum):
     UNMET = "unmet expectation"
     UNCHECKED = "unknown expectation"
     DRIFT = "drift"
+    #: A package, a kernel module, a sysctl, a file, a unit or the agent.
+    HOST = "host"
     UNKNOWN = "unknown"
     NOTE = "note"
 
 
 _SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", EntryKind.BROKEN: "!",
-          EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?"}
-_NO_EDITS = {EntryKind.DRIFT: "drift", EntryKind.UNKNOWN: "unknown effects or causes"}
+          EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?", EntryKind.HOST: CHANGED}
+_NO_EDITS = {EntryKind.DRIFT: "drift", EntryKind.HOST: "changes of the host",
+             EntryKind.UNKNOWN: "unknown effects or causes"}
 OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
 
 

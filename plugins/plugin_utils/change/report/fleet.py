@@ -26,7 +26,7 @@ from ...common.report.groups import (
 from ...common.report.own_values import join_own_values
 from ...common.report.results import OUTLOOK
 from ...common.report.traffic import PLAN
-from ..judge.evidence import HostEvidence, JointResult
+from ..judge.evidence import HostEvidence
 from ..judge.losses import loss_keys
 from ..judge.remarks import Remarks
 from ..judge.verdict import Verdict, judge
@@ -40,6 +40,7 @@ from .expectations import CheckedExpectation, checked_expectations
 from .node_entries import FleetNodes
 from .refusal import unused_warnings
 from .summary import summarize
+from .system_entries import system_entries
 
 
 @dataclass
@@ -73,6 +74,8 @@ class Fleet:
     idle_warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The hosts on which a write would fail, because another program manages the rules.
     unwritable: list[str] = field(default_factory=list)
+    #: The failed hosts that have shown their cluster file to be partial or old. No host may be written then.
+    wrong_cluster: list[str] = field(default_factory=list)
     #: The number of hosts that ``--limit`` has left out.
     beyond_limit: int = 0
     expectations: list[CheckedExpectation] = field(default_factory=list)
@@ -89,6 +92,11 @@ class Fleet:
     def changed_hosts(self) -> list[str]:
         """The hosts on which anything changes."""
         return [host for group in self.groups if group.changed for host in group.hosts]
+
+    @property
+    def system_hosts(self) -> list[str]:
+        """The hosts on which something besides rules and their stored configuration changes."""
+        return [host for group in self.groups if group.system for host in group.hosts]
 
     @property
     def hosts_without_node(self) -> list[str]:
@@ -122,6 +130,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         host, modules = record.host, record.modules
         if record.error:
             fleet.failed[host] = record.error
+            fleet.wrong_cluster += [host] * record.has_wrong_cluster
         if not modules:
             continue
         if not record.error:
@@ -134,8 +143,10 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
             fleet.warnings.setdefault(warning, []).append(host)
         if any(module.has_obstacle for module in modules):
             fleet.unwritable.append(host)
-        alone[host] = _of_one_host(host, modules, record.joint)
-        _add_to_group(fleet, groups, host, modules, record.joint)
+        alone[host] = _of_one_host(record)
+        _add_to_group(fleet, groups, record)
+    if fleet.wrong_cluster:
+        fleet.hashes = {}
     fleet.groups = sort_groups(groups.values())
     _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks)
@@ -158,23 +169,23 @@ def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Re
                     if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
 
 
-def _of_one_host(host: str, modules: Sequence[ModuleResult], joint: JointResult) -> Group:
+def _of_one_host(record: HostChanges) -> Group:
     """Return what the summary needs of a host. Hosts with the same changes can differ in addresses and causes."""
     # The summary needs to know only that there is a diff.
     shown = [replace(module, diff=[entry._replace(sections=[]) for entry in module.diff[:1]])
-             for module in map(_under_review, modules)]
-    return Group([host], shown, _joint_traffic(joint.traffic, modules))
+             for module in map(_under_review, record.modules)]
+    return Group([record.host], shown, _joint_traffic(record.joint.traffic, record.modules), system=record.system)
 
 
-def _add_to_group(fleet: Fleet, groups: dict[str, Group], host: str, modules: Sequence[ModuleResult],
-                  joint: JointResult) -> None:
+def _add_to_group(fleet: Fleet, groups: dict[str, Group], record: HostChanges) -> None:
+    host, modules, joint = record.host, record.modules, record.joint
     if joint.error:
         fleet.warnings.setdefault("the effects are those of each module alone, and floating IPs and pools are not "
                                   f"checked: {joint.error}", []).append(host)
     traffic = _joint_traffic(joint.traffic, modules)
     key = (f"{group_key(modules, _reviewed_changes)} {traffic_key(traffic)} {fleet.losses.get(host)} "
-           f"{joint.outlook is None}")
-    group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), traffic)
+           f"{joint.outlook is None} {record.system}")
+    group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), traffic, system=record.system)
     group.hosts.append(host)
     if all(module.review for module in modules):
         fleet.reviews[host] = {module.name: stored_review(module.review, fleet.reviewed_changes) for module in modules}
@@ -196,7 +207,8 @@ def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str
              for host, group in alone.items()}
     # The rules of a preview stand for those of any node.
     nodes = FleetNodes.of({host: group.modules for host, group in alone.items() if remarks is None})
-    fleet.entries = summarize(edits, outlooks, verdict, remarks or {}, nodes, fleet.equal_rules)
+    fleet.entries = summarize(edits, outlooks, verdict, remarks or {}, nodes, fleet.equal_rules,
+                              system_entries({host: group.system for host, group in alone.items()}, evidence))
 
 
 def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:

@@ -107,7 +107,7 @@ def format_summary(fleet: Fleet, preview: ManifestReport | None = None, equal: C
     """Return the number of hosts with changes, without changes and with errors. ``equal`` are counted separately."""
     unchanged = sum(len(group.hosts) for group in fleet.groups if not group.changed)
     total = len(set(fleet.failed).union(*(group.hosts for group in fleet.groups)))
-    storing = sum(host in equal for host in fleet.changed_hosts)
+    storing = len({*equal}.intersection(fleet.changed_hosts).difference(fleet.system_hosts))
     changing = len(fleet.changed_hosts) - storing
     parts = [f"{changing} to change" if changing or not storing else "",
              f"{storing} with equal rules" if storing else "",
@@ -175,7 +175,7 @@ def _details(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequen
     lines = ["", "## Details", "", *bullets(f"{name}: {value}" for name, value in about.items()), "",
              *table(_HEADER, _rows(fleet)), *_window(window), *_traffic(fleet)]
     for group in fleet.groups:
-        if group.changed:
+        if any(module.is_edited for module in group.modules):
             lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
     return lines + section("Moved endpoints",
                            bullets(f"{name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())))
@@ -203,6 +203,7 @@ def change_data(fleet: Fleet) -> list[dict[str, Any]]:
 def group_data(fleet: Fleet) -> list[dict[str, Any]]:
     """Return the groups of hosts with counts and names, without diffs."""
     return [{"nodes": compact_hosts(group.hosts), "hosts": group.hosts, "changed": group.changed,
+             "host_changes": [change._asdict() for change in group.system],
              "modules": {module.name: {"changed": module.changed, "plan": dict(module.counts),
                                        "plan_sha256": module.plan_sha256, "chains": module.changed_names()}
                          for module in group.modules}}
@@ -241,7 +242,8 @@ def _window(window: Mapping[str, Sequence[str]]) -> list[str]:
 
 def _traffic(fleet: Fleet) -> Iterator[str]:
     """Yield what changes for connections, the group of hosts with the most harmful effect first."""
-    found = [(group, traffic) for group in fleet.groups if group.changed and (traffic := group.traffic(PLAN))]
+    found = [(group, traffic) for group in fleet.groups
+             if any(module.is_edited for module in group.modules) and (traffic := group.traffic(PLAN))]
     if found:
         yield from ("", "## Traffic")
     for group, traffic in sorted(found, key=lambda pair: min(map(PLAN.harm, pair[1].changes), default=99)):
@@ -259,7 +261,7 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
             yield nodes, "all modules" if len(group.modules) > 1 else group.modules[0].name, "nothing"
             continue
         for module in group.modules:
-            if not module.changed:
+            if not module.is_edited:
                 continue
             name = module.name
             for text in (*format_options(module.option_changes), format_changes(module)):
@@ -267,6 +269,9 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
                 nodes = name = ""
             for place, names in module.changed_names().items() if details else ():
                 yield "", "", f"  {place}: {join_first(names, _MAX_NAMES)}"
+        for heading, text in group.other_changes():
+            yield nodes, heading, text
+            nodes = ""
         total = group.traffic(PLAN) if traffic else None
         for line in harmful_lines(total, PLAN) if total else ():
             yield nodes, "traffic", line
@@ -283,7 +288,7 @@ def _failures(fleet: Fleet) -> Iterator[tuple[str, str, str]]:
 
 def _group_diff(group: Group) -> Iterator[str]:
     for module in group.modules:
-        if not module.changed:
+        if not module.is_edited:
             continue
         yield from ("", f"### {module.name}: {format_changes(module)}")
         for entry in module.diff:

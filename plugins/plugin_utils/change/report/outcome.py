@@ -36,6 +36,9 @@ def plan_failure_message(fleet: Fleet, fail_on: Collection[str], is_preview: boo
     ``is_preview``: the caller names the refused effects that are no losses. ``pin``: see ``advice``.
     """
     parts = [f"{compact_hosts(fleet.failed)}: no plan, the summary shows the reason"] if fleet.failed else []
+    if fleet.wrong_cluster:
+        parts = [f"{compact_hosts(fleet.wrong_cluster)}: {fleet.failed[fleet.wrong_cluster[0]]}",
+                 "No node may be written from this export"]
     verdict = replace(fleet.verdict, harms=_refused(fleet, is_preview))
     if verdict.refused:
         text = refusal(verdict, first_of(refusal_texts(verdict, fleet.entries), ". "))
@@ -75,8 +78,9 @@ def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False)
 
 
 def _details(group: Group) -> list[str]:
-    details = [f"{module.name}: {text}" for module in group.modules if module.changed
+    details = [f"{module.name}: {text}" for module in group.modules if module.is_edited
                for text in (*format_options(module.option_changes), format_changes(module))]
+    details += map(": ".join, group.other_changes())
     traffic = group.traffic(PLAN)
     return [*details, *(f"traffic {line}" for line in harmful_lines(traffic, PLAN))] if traffic else details
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.felix.address_names import POOLS
 from ....module_utils.trace.compare.effects import Effect
@@ -35,12 +35,13 @@ _ByHost = Mapping[str, Sequence[CausedChange]]
 
 
 def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], verdict: Verdict, remarks: Remarks,
-              nodes: FleetNodes, equal_rules: Mapping[str, str]) -> list[Entry]:
-    """Return the entries, the losses first. ``equal_rules``: see ``Fleet``."""
+              nodes: FleetNodes, equal_rules: Mapping[str, str], of_system: Sequence[Entry] = ()) -> list[Entry]:
+    """Return the entries, the losses first. ``equal_rules``: see ``Fleet``. ``of_system``: see ``system_entries``."""
     entries = [with_new_sources(with_use(entry, hosts), hosts)
                for entry in _edit_entries(hosts, outlooks, verdict, nodes)]
-    entries += _equal_rules_notes(equal_rules, hosts)
-    entries += _notes(hosts, entries, bool(remarks), nodes)
+    with_system = {host for entry in of_system for host in entry.hosts}
+    entries += _equal_rules_notes(equal_rules, {host for host, own in hosts.items() if own.changing} - with_system)
+    entries += [*_notes(hosts, entries, bool(remarks), nodes, with_system), *of_system]
     entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
     if remarks:
         entries = with_remarks(entries, remarks, list(hosts))
@@ -152,17 +153,17 @@ def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _B
     return edited, first
 
 
-def _equal_rules_notes(equal_rules: Mapping[str, str], hosts: Mapping[str, HostEdits]) -> list[Entry]:
+def _equal_rules_notes(equal_rules: Mapping[str, str], storing: Container[str]) -> list[Entry]:
     alike: dict[tuple[str, bool], list[str]] = defaultdict(list)
     for host, programs in equal_rules.items():
-        alike[programs, bool(hosts[host].changing)].append(host)
+        alike[programs, host in storing].append(host)
     return [Entry(EntryKind.NOTE, f"the rules on {compact_hosts(its_hosts)} equal those of the running {programs}"
                   + (". Only the stored configuration would change" if stores else ""), its_hosts, shows_hosts=False)
             for (programs, stores), its_hosts in alike.items()]
 
 
 def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks: bool,
-           nodes: FleetNodes) -> list[Entry]:
+           nodes: FleetNodes, with_system: Container[str]) -> list[Entry]:
     """Return an entry for each reason why the summary may lack an effect, and one for hosts without any."""
     gaps: dict[tuple[str, bool], list[str]] = defaultdict(list)
     for host, own in hosts.items():
@@ -170,10 +171,19 @@ def _notes(hosts: Mapping[str, HostEdits], entries: Sequence[Entry], has_remarks
             gaps[gap].append(host)
     notes = [Entry(EntryKind.UNKNOWN, text, its_hosts, is_loss=is_loss) for (text, is_loss), its_hosts in gaps.items()]
     named = {host for entry in (*entries, *notes) for host in entry.hosts}
-    silent = [host for host, own in hosts.items() if own.changing and host not in named]
-    # With remarks, the rules alone do not show that no connection changes.
-    return [*notes, Entry(EntryKind.NOTE, f"no connection changes on {compact_hosts(silent)}", silent,
-                          shows_hosts=False)] if silent and not has_remarks else notes
+    silent: dict[str, list[str]] = defaultdict(list)
+    for host, own in hosts.items():
+        # With remarks, the rules alone do not show that no connection changes.
+        if own.changing and host not in named and not has_remarks:
+            silent[_without_effect(own, host in with_system)].append(host)
+    return [*notes, *(Entry(EntryKind.NOTE, f"{text} on {compact_hosts(own)}", own, shows_hosts=False)
+                      for text, own in silent.items())]
+
+
+def _without_effect(own: HostEdits, has_system_changes: bool) -> str:
+    if any(module.is_edited for module in own.changing):
+        return "the new rules change no connection" if has_system_changes else "no connection changes"
+    return "the stored configuration changes" if has_system_changes else "only the stored configuration changes"
 
 
 def _gaps(own: HostEdits, is_new: bool) -> Iterator[tuple[str, bool]]:

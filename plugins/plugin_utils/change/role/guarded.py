@@ -31,15 +31,20 @@ def needs_guard(role: RoleSteps, record: HostChanges) -> bool:
     """Return whether a host has something to write under a guard. Raises ``ValueError`` if it cannot get one."""
     if not (record.sets_sysctls or any(module.changed for module in record.modules)):
         return False
+    check_guard(role, record)
     obstacle = _obstacle(role)
-    if any(module.plan_sha256 for module in record.modules):
-        if obstacle:
-            raise ValueError(_refusal(obstacle))
-        role.window.check_protections()
     if not obstacle and BEFORE_RULES in role.record.steps:
         # The task of the prerequisites makes this check, but it follows the write.
         check_node_values(role.variables)
     return not obstacle
+
+
+def check_guard(role: RoleSteps, record: HostChanges) -> None:
+    """Raise ``ValueError`` if a real run cannot give the changed rules of a host their protections."""
+    if any(module.plan_sha256 for module in record.modules):
+        if obstacle := _obstacle(role):
+            raise ValueError(_refusal(obstacle))
+        role.window.check_protections()
 
 
 def _obstacle(role: RoleSteps) -> str:

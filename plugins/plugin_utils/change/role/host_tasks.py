@@ -42,14 +42,14 @@ from ..journal.permission import untold_refusal, why_not
 from ..journal.result import ROLE, written_modules
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import STORED, HostRecord, ReviewStage
-from ..look.node_plan import NodePlan, check_node, plain
+from ..look.node_plan import NodePlan, check_node, plain, system_failure
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_record, read_records
 from ..write.commands import Reach
 from ..write.earlier_runs import guard_problem, with_earlier_runs
 from ..write.result import begin_result
 from ..write.running_batch import with_batch_warning
-from .guarded import needs_guard
+from .guarded import check_guard, needs_guard
 from .plan import cluster_note, pin_problem, pins_of_role, remove_last_review
 from .playbook_uses import later_hosts, role_uses, serial_batches
 from .rollout import own_batch, plan_rollout
@@ -131,8 +131,11 @@ class HostReview:
         if has_modules and not role.is_removal:
             warn_about_window_variables(role.variables, changing, role.is_plan_given, role.is_guarded)
         if self._is_check:
+            if record.has_looked and role.names():
+                # The tasks of the steps use up their results, and report their errors.
+                system_failure(role)
             return role.with_ansible_fields({"is_check": True})
-        changes_under_gate = record.locks_out or (role.needs_verdict and changing)
+        changes_under_gate = record.concerns_others or (role.needs_verdict and changing)
         return self._end_real_look(role, judges=changes_under_gate or (has_modules and role.is_pinned))
 
     def _read_node(self, role: RoleSteps, is_judged: bool) -> bool:
@@ -197,12 +200,7 @@ class HostReview:
         role, found = RoleSteps(self._action, self._variables, record), None
         try:
             if not record.error and (plan := self._plan(role)):
-                found = self._use_record(role, plan)
-                if role.is_guarded and not self._is_check:
-                    found = found._replace(sets_sysctls=record.sets_sysctls)
-                    record.needs_guard = needs_guard(role, found)
-                    if record.needs_guard:
-                        record.write.reach = list(Reach.of(self._variables, task_of(self._action)))
+                found = self._with_guard(role, self._use_record(role, plan))
         except (AnsibleError, *INPUT_ERRORS) as error:
             record.error = str(getattr(error, "message", error))
             raise
@@ -215,8 +213,20 @@ class HostReview:
             with ReviewStore.locked() as store:
                 record.save()
                 if found or record.error:
-                    add_record(self._use(store, role), found or HostChanges(self._host, error=record.error))
+                    add_record(self._use(store, role), found or _failed_changes(record))
         return role.with_ansible_fields({} if role.names() else shown_as_skipped())
+
+    def _with_guard(self, role: RoleSteps, found: HostChanges) -> HostChanges:
+        """Decide whether the host is written under a guard. A check fails where the real run would."""
+        record = self._record
+        if role.is_guarded and not self._is_check:
+            found = found._replace(sets_sysctls=record.sets_sysctls)
+            record.needs_guard = needs_guard(role, found)
+            if record.needs_guard:
+                record.write.reach = list(Reach.of(self._variables, task_of(self._action)))
+        elif role.is_guarded and context.CLIARGS.get("check") and not role.is_review_only:
+            check_guard(role, found)
+        return found
 
     def _use(self, store: ReviewStore, role: RoleSteps) -> ReviewedUse:
         """Return the running use, with what this host knows about it."""
@@ -269,7 +279,8 @@ class HostReview:
         plan = plan._replace(results=role.with_causes(*plan))
         record = plan.record(self._host, role.gate, role.window.shown_losses(self._host))
         modules = [replace(others.get(module.name, module), causes=module.causes) for module in record.modules]
-        record = with_earlier_runs(role, record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster))
+        record = with_earlier_runs(role, record._replace(modules=modules, sent=sent, pins=pins, cluster=cluster,
+                                                         system=self._record.system_changes))
         return with_batch_warning(record, role.window.settings, self._variables) if role.is_guarded else record
 
     def _earlier_record(self, role: RoleSteps) -> HostChanges:
@@ -361,7 +372,7 @@ class HostReview:
         add_failed_hosts(use, left.difference(record.host for record in records))
         for record in records:
             if record.stage == ReviewStage.OPEN and record.host in left:
-                add_record(use, HostChanges(record.host, error=record.error or _LEFT))
+                add_record(use, _failed_changes(record))
         return [record for record in records if record.host in use.waiting]
 
     def _reason_for_parts(self) -> str:
@@ -380,6 +391,10 @@ class HostReview:
 
     def _hosts(self, variable: str) -> list[str]:
         return list(map(str, self._variables.get(variable)))
+
+
+def _failed_changes(record: HostRecord) -> HostChanges:
+    return HostChanges(record.host, error=record.error or _LEFT, has_wrong_cluster=record.has_wrong_cluster)
 
 
 def _for_outlook(module: ModuleResult) -> dict[str, Any]:

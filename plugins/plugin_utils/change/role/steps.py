@@ -13,10 +13,12 @@ from typing import Any
 import ansible.constants as C
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.files import once_per_run
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.inner_action import module_defaults
 from ...common.runtime.private_names import inherited_tags, task_of
+from ...common.variables.evaluated_once import HAS_LOOK
 from ...common.variables.resolver import resolve
 from ...common.variables.role_defaults import ROLE_DEFAULTS
 from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on
@@ -124,12 +126,20 @@ class RoleSteps(NodeModules):
             return None
         return self.steps.result(module, options, is_check=True).result
 
+    @property
+    def is_review_only(self) -> bool:
+        """Whether the task belongs to the entry point ``review``."""
+        return bool(self.variables.raw.get(HAS_LOOK) == "review")
+
     def names(self) -> list[str]:
         """Return the modules that the look has expected."""
         return [step for step in self.record.steps if step in MODULE_ORDER]
 
     def _is_whole(self) -> bool:
         return self.name == "node" and self._has_tag("kube_nat") and self._has_tag("calico_nat")
+
+    def _prepares(self) -> bool:
+        return BEFORE_RULES in self.record.steps
 
     def expected_steps(self) -> list[str]:
         """Return the steps that variables and tags select. Raises ``AnsibleError`` and ``ValueError``."""
@@ -138,7 +148,8 @@ class RoleSteps(NodeModules):
                    and is_switched_on(module, self.variables)]
         if self.name != "node":
             return modules
-        is_whole = self.variables.is_on("node_rules_follow")
+        # The entry point ``review`` stands for the whole role in a later play.
+        is_whole = self.variables.is_on("node_rules_follow") or self.is_review_only
         return steps_of_node(self.variables, modules, prepares=is_whole and self._has_tag("prerequisites"),
                              persists=is_whole and self._has_tag("persistence"))
 

@@ -43,7 +43,7 @@ class UseReview(NamedTuple):
     @property
     def is_refused(self) -> bool:
         """Whether all hosts must stop. One host's change can depend on another's."""
-        return bool(self.fleet.verdict.refused or (self.fleet.failed and self.is_pinned))
+        return bool(self.fleet.verdict.refused or self.fleet.wrong_cluster or (self.fleet.failed and self.is_pinned))
 
     def counted(self) -> dict[str, Counter[str]]:
         """Return what each of the statistics counts."""
@@ -133,6 +133,7 @@ def joined_record(host: str, records: Sequence[HostChanges]) -> HostChanges:
                              shown=later.shown or joined.shown, sent={**joined.sent, **later.sent},
                              pins=joined_pins(joined.pins, later.pins),
                              cluster=later.cluster if later.pins else joined.cluster,
+                             system=list(dict.fromkeys([*joined.system, *later.system])),
                              warnings=list(dict.fromkeys([*joined.warnings, *later.warnings])))
     return joined
 

@@ -21,12 +21,13 @@ from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.commands.prepare_node import MISSING
 from ....module_utils.messages import printable
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ....module_utils.system.system_change import system_changes_in
 from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
 from ...common.report.diff import with_explained_diff
+from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.report.results import UNREACHABLE, error_of
-from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import connection_of, hide_source, task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.variables.settings import Options
@@ -37,6 +38,7 @@ from ..look.host_record import PACKAGES
 from ..look.host_steps import GUARD, PERSISTENCE
 from ..look.modules import Demands, NodeModules, failure_of, task_result
 from ..look.node_plan import refused_task
+from ..look.system_changes import SYSTEM_STEPS, run_package_manager
 from ..pin.window import Window
 from ..pin.window_settings import GUARD_TIMEOUT
 from ..records.host_changes import HostChanges
@@ -49,8 +51,6 @@ from .trials.steps import problem_after_write, problem_before_write, try_before
 
 #: The part of a wave's time that each sender gets. Writers send at the same time, and the others one by one.
 _SHARE_OF_GUARD = 1 / 4
-#: What messages call the steps that are no modules.
-_TITLES = {BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet"}
 _Results = dict[str, dict[str, Any]]
 
 
@@ -68,8 +68,7 @@ def install_packages(modules: NodeModules) -> dict[str, Any]:
     options = modules.steps.guesses([BEFORE_RULES]).get(BEFORE_RULES) if BEFORE_RULES in modules.record.steps else None
     if options is None or MISSING not in (found := modules.steps.result(BEFORE_RULES, options, is_check=True).result):
         return {}
-    action = load_action(modules.action, "prepare_node", "prepare_node", {}, modules.variables.templar)
-    installed = modules.record.written[PACKAGES] = dict(action.install(found, options.values, modules.variables.raw))
+    installed = modules.record.written[PACKAGES] = run_package_manager(modules, found, options.values, is_check=False)
     return installed
 
 
@@ -93,9 +92,16 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, folde
         _note_run(folder, begun.details["run_id"], modules.host)
     enter_of_batch(JournalStep.PREPARE, modules.host, writes=writes, is_guarded=is_guarded, has_trials=has_trials,
                    checks=len(probes) + bool(probe_tasks) + has_trials, marks=marks_of(record.modules),
-                   reach=modules.record.write.reach)
+                   reach=modules.record.write.reach, system=_system_titles(modules))
     return {"changes": changes, "probes": probes, "probe_tasks": probe_tasks, "writes": writes,
             "has_trials": has_trials, "has_partner": modules.host in begun.details["partners"]}
+
+
+def _system_titles(modules: NodeModules) -> list[str]:
+    """Return what the node keeps besides its rules once it is confirmed."""
+    record = modules.record
+    results = [record.written.get(PACKAGES, {}), *(known.result for known in record.results.values())]
+    return [change.short_title for result in results for change in system_changes_in(result)]
 
 
 def _note_run(folder: str, run_id: str, host: str) -> None:
@@ -135,7 +141,8 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
     may_be_armed = not results[GUARD].get("failed") if GUARD in results else modules.steps.has_reached_node
     result = _task_result(modules, results, failure)
     enter_of_batch(JournalStep.WRITE, modules.host, StepStatus.FAILED if failure else StepStatus.PASSED,
-                   may_be_armed=is_guarded and may_be_armed, changes=_changes_in(results)["changes"])
+                   may_be_armed=is_guarded and may_be_armed, changes=_changes_in(results)["changes"],
+                   only_stored=[step for step, known in results.items() if only_stores(known)])
     record.forget_results()
     record.written.update({} if failure else {**result.get("modules", {}), **_of_other_steps(results)})
     record.save()
@@ -185,7 +192,7 @@ def _run_steps(modules: NodeModules, steps: Mapping[str, Options], results: _Res
             return result
         if result.get("failed"):
             message = result.get("msg") if step in MODULE_ORDER else steps[step].name_variables(error_of(result))
-            return failure_of(_TITLES.get(step, step), {**result, "msg": message})
+            return failure_of(SYSTEM_STEPS.get(step, step), {**result, "msg": message})
     return {}
 
 

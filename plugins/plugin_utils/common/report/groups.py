@@ -32,8 +32,10 @@ from ....module_utils.reconcile.result import (
     SUMMARY,
     RunResult,
 )
+from ....module_utils.system.system_change import SystemChange
 from ....module_utils.trace.compare.traffic import subject_of
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
+from .system_lines import system_lines
 from .traffic import Traffic, View, add_traffic, read_traffic
 
 
@@ -101,6 +103,12 @@ class ModuleResult:
         """Whether rules, sets and flows were compared, and stay as they are."""
         return self.is_compared and not self.plan_sha256 and not any(self.counts.get("flows", {}).values())
 
+    @property
+    def is_edited(self) -> bool:
+        """Whether a report names it as changed. Newer objects or a newer format alone do not count."""
+        return self.changed and bool(not self.has_equal_rules or self.option_changes or self.diff
+                                     or not self.configuration_changed)
+
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
         return {entry.header: list(entry.names or filter(None, [entry.note])) for entry in self.diff}
@@ -116,11 +124,19 @@ class Group:
     joint_traffic: Mapping[str, Any] | None = None
     #: The floating IPs that leave these hosts, but that other hosts take over.
     taken_over: frozenset[str] = frozenset()
+    system: Sequence[SystemChange] = ()
 
     @property
     def changed(self) -> bool:
         """Whether anything changes on these hosts."""
-        return any(module.changed for module in self.modules)
+        return bool(self.system) or any(module.changed for module in self.modules)
+
+    def other_changes(self) -> list[tuple[str, str]]:
+        """Return what a report lists besides the edited modules, each with a heading."""
+        rows = [("host", f"{title}: {detail}") for title, detail in system_lines(self.system)]
+        is_edited = any(module.is_edited for module in self.modules)
+        return rows if is_edited or not any(module.changed for module in self.modules) else [
+            *rows, ("stored", "configuration")]
 
     @property
     def are_nodes(self) -> bool:
@@ -138,6 +154,12 @@ class Group:
         traffic = read_traffic(field_of_result)
         return replace(traffic, changes=[change.after_move_of(self.taken_over) for change in traffic.changes],
                        unlisted=[change.after_move_of(self.taken_over) for change in traffic.unlisted])
+
+
+def only_stores(result: Mapping[str, Any]) -> bool:
+    """Return whether a module's result has no change but that of its last-applied configuration."""
+    flows = (result.get("plan") or {}).get("flows") or {}
+    return bool(result.get("remembered")) and not (result.get("plan_sha256") or any(flows.values()))
 
 
 def read_groups(results: Path, hosts: Iterable[str]) -> list[Group]:

@@ -85,7 +85,7 @@ def _modules(groups: Sequence[Group]) -> Iterator[list[_Module]]:
         share = left // (len(groups) - position)
         modules = []
         for module in group.modules:
-            if module.changed:
+            if module.is_edited:
                 found, used = _module(module, share)
                 modules.append(found)
                 share, left = share - used, left - used

@@ -1,0 +1,173 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A review shows all that its write does. The node is read before and after, without the collection's records."""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+from contextlib import ExitStack
+
+import pytest
+from fuzz.budget import sample_size
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
+from support.harness.systemd_machine import systemd_machine
+from support.networks.tried_site import TriedSite, pods
+
+pytestmark = pytest.mark.slow
+
+SYSCTL_FILE, AGENT = "/etc/sysctl.d/90-nodenet.conf", "/var/lib/nodenet/agent/nodenet.pyz"
+UNITS = "/etc/systemd/system"
+DRIFT = {
+    "forwarding": "sysctl -qw net.ipv4.ip_forward=0",
+    "IPv6 forwarding": "sysctl -qw net.ipv6.conf.all.forwarding=0",
+    "localnet": "sysctl -qw net.ipv4.conf.all.route_localnet=0",
+    "lost file": f"rm -f {SYSCTL_FILE}",
+    "edited file": f"echo net.ipv4.ip_forward=0 >{SYSCTL_FILE}",
+    "edited unit": f"echo '# edited' >>{UNITS}/nodenet-restore.service; systemctl daemon-reload",
+    "disabled unit": "systemctl disable -q nodenet-restore.service",
+    "stopped unit": "systemctl stop nodenet-heal.timer",
+    "flush": "iptables -t nat -F; iptables -t nat -X",
+    "IPv6 flush": "ip6tables -t nat -F",
+    # Another release has another archive. Bytes before it leave it usable.
+    "upgrade": f"(echo '#'; cat {AGENT}) >/tmp/old; cat /tmp/old >{AGENT}",
+}
+
+
+class Machine:
+    def __init__(self, stack, folder):
+        self.network = stack.enter_context(node())
+        self.system = stack.enter_context(systemd_machine("node1", self.network, folder))
+        self.fleet, self.services, self.endpoints = Fleet(folder, {}), 1, ["10.244.1.5"]
+        self.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
+        self.fleet.write("inventory.yml", {"nodes": {"hosts": {"node1": self.system.host_variables()}, "vars": {
+            "node_cluster": "cluster.json", "node_name": "node1", "node_calico_nat": True, "nodenet_dir": "reports",
+            "ansible_become": False, "prerequisites_br_netfilter": False, "prerequisites_install": False,
+            "persistence_heal_interval": 3600}}})
+
+    def shell(self, command):
+        return self.system.exec("sh", "-c", command)
+
+    def state(self):
+        """Return the value of each thing, by the title that a review gives it."""
+        lines = self.shell("sysctl -a -r '^net[.](ipv.[.]conf[.]all[.]|ipv4[.]ip_forward$|bridge)' 2>/dev/null; true")
+        state = {f"sysctl {name}": value for name, value in re.findall(r"(?m)^(\S+) = (.*)$", lines)
+                 if name != "net.ipv4.conf.all.forwarding"}
+        files = self.shell(f"find /run/overlay/etc/upper {UNITS} -type f -exec md5sum {{}} +")
+        for digest, path in (line.split() for line in files.splitlines()):
+            if path.startswith(UNITS):
+                unit = path.rpartition("/")[2]
+                status = self.shell(f"systemctl is-enabled {unit}; case {unit} in *.timer) systemctl is-active {unit};;"
+                                    " esac; true")
+                state[f"unit {unit}"] = digest + status
+            else:
+                state[f"file {path.replace('/run/overlay/etc/upper', '/etc')}"] = digest
+        state["node agent"] = self.shell(f"md5sum <{AGENT} || true")
+        state["rules"] = self.shell("(iptables-save; ip6tables-save; ipset save) | grep -E '^(-A|add)' | sort")
+        return state
+
+    def review(self, way):
+        """Return the plan's path, and the titles of its changes."""
+        self.fleet.write("cluster.json", cluster(self.endpoints, self.services, ["node1"]))
+        run = self.fleet.playbook("plan") if way == "plan" else self.fleet.run("site.yml", "--check")
+        run.ok()
+        [group] = self.fleet.read(f"reports/{way}.json")["groups"]
+        markdown = (self.fleet.folder / f"reports/{way}.md").read_text().replace("\\", "")
+        titles = {f"{change['kind']} {change['name']}".rstrip() for change in group["host_changes"]}
+        for change in group["host_changes"]:
+            assert (change["name"] or change["kind"]) in run.stdout and change["name"] in markdown
+        if any(module["plan_sha256"] for module in group["modules"].values()):
+            titles.add("rules")
+        assert not titles or "1 to change" in run.stdout
+        return f"reports/{way}.json", titles
+
+    def write(self, way, plan):
+        return self.fleet.run("metal.nodenet.apply" if way == "plan" else "site.yml", nodenet_plan=plan)
+
+
+@pytest.fixture
+def machine(tmp_path):
+    with ExitStack() as stack:
+        yield Machine(stack, tmp_path)
+
+
+@pytest.mark.seeded
+@pytest.mark.parametrize("seed", range(sample_size(1, 5)))
+def test_a_pinned_write_changes_exactly_what_its_review_has_shown(machine, seed):
+    chance = random.Random(seed)
+    for number in range(sample_size(3, 10)):
+        drift = chance.sample(sorted(DRIFT), chance.randint(0, 5)) if number else []
+        machine.shell("; ".join(["true", *map(DRIFT.get, drift)]))
+        machine.services += chance.random() < 0.3
+        way, before = chance.choice(["review", "plan"]), machine.state()
+        plan, shown = machine.review(way)
+        assert machine.state() == before
+        machine.write(way, plan).ok()
+        after = machine.state()
+        assert {title for title in {**before, **after} if before.get(title) != after.get(title)} == shown, (way, drift)
+
+
+@pytest.mark.parametrize("way", ["review", "plan"])
+def test_a_pin_covers_the_changes_of_the_host(machine, way):
+    plan, shown = machine.review(way)
+    assert "sysctl net.ipv4.ip_forward" in shown or machine.state()["sysctl net.ipv4.ip_forward"] == "1"
+    machine.fleet.playbook("prepare").ok()
+    machine.write(way, plan).ok()
+
+    machine.services += 1
+    plan, shown = machine.review(way)
+    assert shown == {"rules"}
+    assert "calico" not in (machine.fleet.folder / f"reports/{way}.md").read_text()
+    machine.shell(DRIFT["IPv6 forwarding"])
+    before = machine.state()
+    machine.write(way, plan).failed("did not show these changes of the host: sysctl")
+    assert machine.state() == before
+
+    older = machine.fleet.read(plan)
+    del older["pins"]["host"]
+    (machine.fleet.folder / plan).write_text(json.dumps({**older, "plan_format": 10}))
+    machine.write(way, plan).ok()
+
+
+@pytest.fixture
+def site(tmp_path):
+    with ExitStack() as stack:
+        yield TriedSite(stack, tmp_path, with_calico=True)
+
+
+def test_a_connection_that_a_sysctl_repairs_is_shown_as_that(site):
+    site.set([{"from": "pods", "to": "shop/db"}], node_prerequisites=True, prerequisites_install=False,
+             prerequisites_br_netfilter=False, prerequisites_route_localnet="never", node_persistence=False,
+             prerequisites_sysctl_file=f"{site.fleet.folder}/{{{{ inventory_hostname }}}}.conf")
+    site.fleet.nodes["node2"].exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
+    output = " ".join(site.run("role", "--check").ok().stdout.partition("Summarise the changes")[2].split())
+    assert "~ sysctl net.ipv4.ip_forward: 0 → 1 node2 the run repairs the expectation pods to shop/db" in output
+
+
+def test_a_review_fails_if_the_strategy_would_stop_its_write(site):
+    site.services["web"].endpoints = pods(2)
+    site.set([{"from": "pods", "to": "shop/db"}])
+    run = site.run("role", "--check", play={"strategy": "free"}).failed("Use the strategy linear")
+    assert "To write exactly this" not in run.stdout
+
+
+@pytest.mark.parametrize("expect", [[], [{"from": "pods", "to": "shop/db"}]], ids=["alone", "judged"])
+def test_an_export_that_one_node_proves_old_is_written_nowhere(site, expect):
+    def export_pod_on(number):
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "mail", "name": "smtp-0"},
+               "spec": {"nodeName": f"node{number}"}, "status": {"phase": "Running", "podIP": pods(number)[0]}}
+        site.fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": [*site.objects(), pod]})
+
+    site.options["floating_ip"]["mappings"] = [{"external": "203.0.113.70", "endpoint": "mail/smtp-0"}]
+    site.set(expect, node_probe_expectations=bool(expect))
+    export_pod_on(1)
+    site.run("role", "--limit=node1", node_expect=[], node_probe_expectations=False).ok()
+
+    site.services["web"].endpoints = pods(2)
+    export_pod_on(2)
+    before = site.fleet.saves()
+    site.run("role").failed("partial or old", "No node may be written from this export")
+    assert site.fleet.saves() == before
