@@ -13,6 +13,8 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
+from .typed_text import typed_list
+
 #: The value that asks for detection. Most detected options have no value instead.
 AUTO = "auto"
 
@@ -36,6 +38,7 @@ def given_options(spec: Mapping[str, Mapping[str, Any]], params: Mapping[str, An
 
     Null means not set, also for a suboption. Only ``[]`` is a list without items. Ansible would count null as a given
     option, and convert an empty text to a list. Raises ``ValueError`` for such a text, and for a null item.
+    A list may be a text with brackets or quotes, see ``typed_list``.
     """
     given = {}
     for name, value in params.items():
@@ -53,6 +56,7 @@ def _given_value(spec: Mapping[str, Any], value: Any, place: str) -> Any:
     if spec.get("type") != "list":
         has_suboptions = "options" in spec and isinstance(value, Mapping)
         return _given_suboptions(spec, value, place) if has_suboptions else value
+    value = typed_list(place, value)
     if isinstance(value, str) and not value.replace(",", "").strip():
         raise ValueError(f"{place}: {str(value)!r} is not a list. Use [] for none, or null to leave it unset")
     if not isinstance(value, (list, tuple)):

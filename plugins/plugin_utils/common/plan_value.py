@@ -9,12 +9,14 @@ import base64
 import hashlib
 import json
 import os
+import re
 import zlib
 from collections.abc import Mapping
 from typing import Any
 
 import ansible.constants as C
 
+from ...module_utils.messages import short_repr
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import PLAN_VALUE
 from .files import write_private
@@ -30,6 +32,10 @@ INSTEAD = (f"The plan has more than {MOST_CHARACTERS:,} characters, so it cannot
            "in it")
 _PROBLEMS = {INCOMPLETE: "the review has not read all its hosts, so it has no plan. Nothing was written. Review again",
              TOO_LARGE: INSTEAD}
+#: Finds the value in a line of the statistics, such as ``"nodenet_review_plan": "nodenet-plan:eNq…",``.
+_pasted = re.compile(rf"[^/]*?({_PREFIX}[\w\s-]*)[\\\"'`,\]}}\s]*").fullmatch
+#: No file has a longer name.
+_LONGEST_NAME = 255
 #: The parts of a plan that a pin compares.
 _PINNED = ("plan_format", "created", "hosts", "losses", "pins", "review")
 
@@ -57,9 +63,18 @@ def content_of(value: str) -> dict[str, Any]:
     return content
 
 
+def pasted_value(text: str) -> str:
+    """Return the value in a text that also has its quotes, brackets or name; empty if there is none."""
+    match = _pasted(text)
+    return "".join(match[1].split()) if match else ""
+
+
 def plan_file(given: str) -> str:
     """Return the path of the plan in ``nodenet_plan``. A value gets a temporary file. Raises ``ValueError``."""
     if not (value := given.strip()).startswith(_PREFIX):
+        if max(map(len, given.split("/"))) > _LONGEST_NAME:
+            raise ValueError(f"nodenet_plan: {short_repr(value[:40])}… is too long for a path, and does not begin with "
+                             f"{_PREFIX}. Give it only the value of {STATISTIC}, without quotes")
         return given
     if value in _PROBLEMS:
         raise ValueError(f"nodenet_plan: {_PROBLEMS[value]}")

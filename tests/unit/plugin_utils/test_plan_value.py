@@ -50,3 +50,24 @@ def test_a_value_without_a_whole_plan_is_refused(value, message):
 @pytest.mark.parametrize(("text", "names"), [("", []), (" \n", []), ("shop/a,\r\nshop/b\n", ["shop/a", "shop/b"])])
 def test_accepted_names_can_come_from_a_form(text, names):
     assert (given_value("nodenet_accept", text) or []) == names
+
+
+@pytest.mark.parametrize("form", ['"{}"', "'{}'", ' "{}",\n', "[{}]", '["{}"]', '"nodenet_review_plan": "{}",',
+                                  '\\"{}\\"', '{}"'])
+def test_a_value_can_be_pasted_with_what_surrounds_it(form):
+    value = value_of_plan(plan_for(3))
+    assert given_value("nodenet_plan", form.format(value)) == given_value("nodenet_plan", value)
+
+
+@pytest.mark.parametrize("form", ['"{}"', "'{}'", "[{}]", '["{}"]'])
+def test_a_path_can_be_typed_with_quotes_or_brackets(form):
+    assert given_value("nodenet_plan", form.format(PATH)) == str(PATH)
+
+
+@pytest.mark.parametrize(("text", "message"), [
+    (lambda value: value[5:], "too long for a path"), (lambda value: f'"{value}", "{value}" x', "too long for a path"),
+    (lambda value: f'"{value[:-8]}"', "no whole value"), (lambda _value: '""', "an empty string")])
+def test_a_damaged_value_is_refused_without_being_repeated(text, message):
+    with pytest.raises(AnsibleActionFail, match=message) as caught:
+        given_value("nodenet_plan", text(value_of_plan(plan_for(3))))
+    assert len(caught.value.message) < 250

@@ -19,8 +19,9 @@ from ansible.module_utils.common.validation import check_type_dict, check_type_i
 
 from ....module_utils.blanks import is_blank
 from ....module_utils.messages import short_repr
+from ....module_utils.typed_text import typed_list, unquoted
 from ..arguments import given_arguments
-from ..plan_value import plan_file
+from ..plan_value import pasted_value, plan_file
 from .settings import Variables, as_switch
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES
 
@@ -108,12 +109,20 @@ def _text(name: str, value: Any) -> str:
 
 
 def _path(name: str, value: Any) -> str:
+    if isinstance(value, str) and not os.path.exists(os.path.expanduser(value)):
+        value = (name == "nodenet_plan" and pasted_value(value)) or _typed_path(name, value)
     if isinstance(value, list) and len(value) == 1 and name in PLAYBOOK_VARIABLES:
         [value] = value
     return plan_file(_text(name, value)) if name == "nodenet_plan" else _text(name, value)
 
 
+def _typed_path(name: str, text: str) -> Any:
+    path = unquoted(text)
+    return typed_list(name, path) if path.startswith("[") and path.endswith("]") else path
+
+
 def _paths(name: str, value: Any) -> list[str]:
+    value = typed_list(name, value)
     if is_blank(value):
         raise ValueError(f"{name} is an empty string. Give it a path, or remove it")
     if isinstance(value, str):
@@ -126,6 +135,7 @@ def _paths(name: str, value: Any) -> list[str]:
 
 def _pattern(name: str, value: Any) -> Any:
     """The filter ``node_hosts`` compares the pattern with the inventory."""
+    value = typed_list(name, value)
     parts = value if isinstance(value, list) else [value]
     if not parts or not all(isinstance(part, str) and not is_blank(part) for part in parts):
         raise _wrong(name, value, "a pattern for hosts")

@@ -30,6 +30,7 @@ from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
 from ....module_utils.option_table import given_options, is_set
 from ....module_utils.state_dir import DEFAULT_PATH
+from ....module_utils.typed_text import typed_list
 from ..arguments import given_arguments
 from ..runtime.private_names import task_of, templar_of
 from ..runtime.templating import as_text, evaluate, with_variables
@@ -104,6 +105,14 @@ class Variables:
         """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
         if name not in self.raw:
             return None
+        value = self._value(name)
+        if isinstance(value, str) and name.partition(SEPARATOR)[0] in _list_variables():
+            # The check of the variable reports a list that cannot be read.
+            with suppress(ValueError):
+                return typed_list(name, value)
+        return value
+
+    def _value(self, name: str) -> Any:
         if HAS_LOOK not in self.raw or not name.startswith(_EVALUATED_ONCE):
             return evaluate(self.templar, self.raw[name])
         used = References().of([name], [self.raw])
@@ -281,6 +290,15 @@ def _own_variables() -> set[str]:
     names = {*VARIABLES, *ROLE_DEFAULTS, *HOST_DEFAULTS, *NODE_VARIABLES.values(), *map(prefix_of, CALICO_MODULES),
              *(name for module in MODULE_ORDER for names in role_variables(module).values() for name in names)}
     return {name for name in names if name.startswith(_EVALUATED_ONCE)}
+
+
+@cache
+def _list_variables() -> set[str]:
+    """Return the variables that are lists, of the playbooks and of the modules for rules."""
+    names = {name for name, variable in VARIABLES.items() if variable.type in ("list", "paths", "pattern")}
+    return names.union(name for module in MODULE_ORDER for option, own in role_variables(module).items()
+                       if ARGUMENTS[module]["argument_spec"][option].get("type") == "list"
+                       for name in (*own, NODE_VARIABLES.get(option, own[0])))
 
 
 def _named_options(variables: Variables) -> Options:
