@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
     BothSides,
     EntryPaths,
     Fate,
+    Handover,
     NodePaths,
     Start,
     Target,
@@ -22,7 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import JointResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.expected.grades import Grade
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.expected.outcomes import judge_expectations
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import (
+    checked_expectations,
+    count_expectations,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import joined_record
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import module_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import read_expectations
@@ -96,3 +102,10 @@ def test_a_trace_does_not_cover_the_changes_of_a_later_play(plan, has_entry, sta
     module = module_result("service_loop_block", {"changed": bool(plan), "plan_sha256": plan}, datetime.now(UTC))
     later = HostChanges("node1", [module], traced if has_entry else JointResult())
     assert state_of(joined_record("node1", [HostChanges("node1", [], traced), later]).joint.paths) == state
+
+
+def test_the_count_names_the_nodes_that_were_not_traced():
+    ways = [pod(number, handover=Handover("eth0", "192.0.2.1", 80, (f"node{number}",))) for number in (2, 3)]
+    verdict = Verdict(expectations=judge_expectations({"node1": paths_of(ways, ways)}))
+    assert count_expectations(checked_expectations(verdict, has_all_hosts=False)) == (
+        "1 expectation: 1 met as far as traced (not traced on node[2-3])")

@@ -34,8 +34,8 @@ class CheckedExpectation(NamedTuple):
     hosts: Sequence[str]
     #: Its items in the summary, the worst first. It has none if it is met.
     entries: Sequence[Entry]
-    #: Whether a connection goes on to a node that the run has not read.
-    is_partial: bool = False
+    #: The Nodes to which a connection goes on, and which the run has not read.
+    untraced: Sequence[str] = ()
     has_failed_before: bool = False
 
     @property
@@ -61,7 +61,7 @@ def checked_expectations(verdict: Verdict, has_all_hosts: bool) -> list[CheckedE
             results.append(result)
     return [CheckedExpectation(text, subject, _hosts(results),
                                list(_entries(results, verdict)) if results else [_without_host(text, has_all_hosts)],
-                               any(result.is_partial for result in results),
+                               sorted({node for result in results for node in result.untraced}),
                                any(result.has_failed_before for result in results if result.grade != Grade.UNKNOWN))
             for (text, subject), results in by_entry.items()]
 
@@ -69,7 +69,10 @@ def checked_expectations(verdict: Verdict, has_all_hosts: bool) -> list[CheckedE
 def count_expectations(expectations: Sequence[CheckedExpectation]) -> str:
     """Return a text such as ``3 expectations: 2 met, 1 unknown``; empty without any."""
     states = Counter(map(_counted_state, expectations))
-    parts = ", ".join(f"{states[state]} {words}" for state, words in _COUNTED.items() if states[state])
+    untraced = compact_hosts(node for expectation in expectations if not expectation.entries
+                             for node in expectation.untraced).split(", ")
+    counted = {**_COUNTED, _PARTIAL: f"{_COUNTED[_PARTIAL]} (not traced on {first_of(untraced)})"}
+    parts = ", ".join(f"{states[state]} {words}" for state, words in counted.items() if states[state])
     return f"{counted_as(len(expectations), 'expectation', 'expectations')}: {parts}" if parts else ""
 
 
@@ -81,7 +84,7 @@ def count_not_met(expectations: Sequence[CheckedExpectation]) -> list[str]:
 
 
 def _counted_state(expectation: CheckedExpectation) -> str:
-    if expectation.is_partial and not expectation.entries:
+    if expectation.untraced and not expectation.entries:
         return _PARTIAL
     return _OLD if expectation.state == "unmet" and expectation.has_failed_before else expectation.state
 

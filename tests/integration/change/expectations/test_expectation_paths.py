@@ -99,7 +99,7 @@ def check(result, state, text):
 
 @pytest.mark.parametrize(("entry", "run", "state", "text"), [
     (WEB, BLOCKED, "broken", "from node1: dropped by the blocked range 10.244.2.0/28"),
-    (WEB, {"hosts": ["node1"]}, "met", "1 met as far as traced"),
+    (WEB, {"hosts": ["node1"]}, "met", "1 met as far as traced (not traced on node2)"),
     ({"from": "node1", "to": "default/web"}, {**BLOCKED, "hosts": ["node2"]}, "broken", "from other nodes: dropped"),
     ({"from": "node2", "to": "node1:22"}, {}, "unmet", "on node1, dropped by the rule"),
     ({"from": "node2", "to": "node1:30080"}, BLOCKED, "broken", "blocked range"),

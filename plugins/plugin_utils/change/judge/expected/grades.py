@@ -33,6 +33,8 @@ class Graded(NamedTuple):
     host: str = ""
     #: Whether it goes on to a node of which the run has no trace.
     is_partial: bool = False
+    #: These nodes, if it is met.
+    untraced: tuple[str, ...] = ()
 
 
 _MET = Graded(Grade.MET)
@@ -43,7 +45,8 @@ def grade_ends(expectation: Expectation, start: Start, ends: Iterable[PathEnd]) 
     grades = [(_if_needed(expectation, start, end) if expectation.works else _if_forbidden(start, end), end)
               for end in ends]
     if all(graded is _MET for graded, _end in grades):
-        return _MET._replace(is_partial=any(end.untraced for _graded, end in grades))
+        untraced = tuple(sorted({end.untraced for _graded, end in grades if end.untraced}))
+        return _MET._replace(is_partial=bool(untraced), untraced=untraced)
     worst, end = max(grades, key=lambda pair: (pair[0].grade, not pair[1].way.condition, not pair[1].untraced))
     worst = worst._replace(host=end.host, is_partial=bool(end.untraced) and not expectation.works)
     best = min(graded.grade for graded, _end in grades)

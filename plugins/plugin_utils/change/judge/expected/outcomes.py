@@ -56,8 +56,8 @@ class ExpectationResult(NamedTuple):
     reason: str = ""
     #: What an acceptance of the break covers.
     scope: str = ""
-    #: Whether it was not traced to its end.
-    is_partial: bool = False
+    #: If it is met: the Nodes to which it goes on, and of which the run has no trace.
+    untraced: tuple[str, ...] = ()
     has_failed_before: bool = False
 
     @property
@@ -134,7 +134,7 @@ class _EntryJudge:
         ends = self._fleet.ends(self._fleet.after, host, start, is_after=True)
         after = grade_ends(self._expectation, start, ends)
         if after.grade == Grade.MET:
-            yield self._empty._replace(host=host, grade=Grade.MET, is_partial=after.is_partial)
+            yield self._empty._replace(host=host, grade=Grade.MET, untraced=after.untraced)
             return
         old_ends = self._fleet.ends(self._fleet.before, host, start, is_after=False)
         if start.address in self._fleet.released and not any(end.way.translated_by for end in ends):
