@@ -316,6 +316,9 @@ traffic:
         covered_hosts:
           description: The hosts in new pools that pods lose.
           type: list
+        key_texts:
+          description: The texts by which a plan identifies the change, for the fields in which they differ.
+          type: dict
         host_ports:
           description: The ports of the node's own processes that no longer get the connections.
           type: list

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ...netfilter.rules.addresses import BITS
 from ..evaluate.rule_set import RuleSet
-from ..model.describe import describe_addresses
+from ..model.describe import PLAIN, Wording, describe_addresses, describe_exceptions
 from ..model.ranges import Ranges, intersect, intervals, single, subtract, union
 
 _MAX_NAMES = 6
@@ -35,7 +35,7 @@ class AddressName(NamedTuple):
     changed_entry: str = ""
 
 
-def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName]) -> str:
+def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName], wording: Wording = PLAIN) -> str:
     """Return a text such as ``the outside except 192.168.0.0/16``; empty if they are not most of any name's.
 
     Of overlapping names, the first one counts. The addresses of this node and single ones with rules of their own,
@@ -49,14 +49,18 @@ def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[Address
         if not inside:
             continue
         missing = subtract(name.addresses, union([inside, name.optional, rules.received]))
-        unnamed = subtract(missing, union(map(single, rules.named_addresses(missing))))
+        named = union(map(single, rules.named_addresses(missing)))
+        unnamed = subtract(missing, named)
         # An exception of several pods stays whole, although one of them has rules.
         missing = union(part for part in intervals(missing) if intersect(part, unnamed)) if name.is_inside else unnamed
         if _size(rules, missing) < _size(rules, inside):
-            exceptions = f" except {describe_addresses(rules, missing)}" if _size(rules, missing) else ""
-            parts.append(name.text + exceptions)
+            text = name.text
+            if _size(rules, missing):
+                ignored = union([named, name.optional, rules.received])
+                text += f" except {describe_exceptions(rules, missing, ignored, wording)}"
+            parts.append(text)
             addresses = subtract(addresses, name.addresses)
-    rest = [describe_addresses(rules, addresses)] if parts and _size(rules, addresses) else []
+    rest = [describe_addresses(rules, addresses, wording)] if parts and _size(rules, addresses) else []
     return ", ".join([*parts, *rest])
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from ..model.describe import LOCALHOST, THIS_NODE, describe_endpoint
+from ..model.describe import FOR_KEYS, LOCALHOST, THIS_NODE, Wording, describe_endpoint
 from ..model.packets import DESTINATION, Packets
 from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..model.rules import ACCEPT, UNKNOWN
@@ -29,6 +29,8 @@ class Place(NamedTuple):
     is_unused: bool = False
     #: A destination that includes this one, and replaces it if its connections change in the same way.
     wider: Place | None = None
+    #: The place as people read it, if ``text`` lists the fragments of a range.
+    readable: Place | None = None
 
 
 def is_translated(change: TrafficChange) -> bool:
@@ -69,6 +71,11 @@ class Destinations:
         """The addresses that Services have before or after the change."""
         rules = self._rules
         return union([rules.addresses.virtual, service_addresses(rules.before), service_addresses(rules.after)])
+
+    @cached_property
+    def wording(self) -> Wording:
+        """The wording of the texts for people."""
+        return Wording(self.of_services)
 
     @cached_property
     def _cluster_ips(self) -> Ranges:
@@ -118,15 +125,22 @@ class Destinations:
 
     def place(self, change: TrafficChange, service: str) -> Place:
         """Return the destination of changed connections. A range names only connections that no Service gets."""
+        place = self._place(change, service, FOR_KEYS)
+        if only(change.who.packets.destination) is not None:
+            return place
+        readable = self._place(change, service, self.wording)
+        return place if readable == place else place._replace(readable=readable)
+
+    def _place(self, change: TrafficChange, service: str, wording: Wording) -> Place:
         packets = change.who.packets
         is_served = bool(service) or all(outcome.address for outcome in (*change.before, *change.after))
         is_of_range = self.are_service_addresses(packets.destination) and not is_served
         names = self._names if is_of_range else self.other_names
         name = containing(packets.destination, names)
-        whole = describe_by_names(self._rules.before, packets.destination, [name] if name else names)
+        whole = describe_by_names(self._rules.before, packets.destination, [name] if name else names, wording)
         text = whole
         if not whole or packets.destination_port != ANY:
-            text = describe_endpoint(self._rules.before, packets.destination, packets.destination_port)
+            text = describe_endpoint(self._rules.before, packets.destination, packets.destination_port, wording)
         if name is None:
             # Usually, nothing is different on localhost.
             on_node = Place(text.replace(LOCALHOST, THIS_NODE, 1)) if text.startswith(LOCALHOST) else None

@@ -9,7 +9,15 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ..model.describe import LOCALHOST, THIS_NODE, describe_addresses, describe_protocol, describe_sources
+from ..model.describe import (
+    FOR_KEYS,
+    LOCALHOST,
+    THIS_NODE,
+    Wording,
+    describe_addresses,
+    describe_protocol,
+    describe_sources,
+)
 from ..model.limits import MOST_DESTINATIONS, Budget
 from ..model.ranges import Ranges, complement, intersect, intervals, only, subtract, union
 from ..model.values import LOOPBACK
@@ -24,7 +32,7 @@ from .host_ports import displaced_ports
 from .losses import Failure
 from .outcomes import Side, node_port_addresses
 from .rows import FamilyComparison, Row, RowContent, compared_rows
-from .traffic import RulesChange, TrafficEffects
+from .traffic import KEY_TEXTS, RulesChange, TrafficEffects
 
 #: The number of rows in ``changes``, and that of the harmless rows of Services that a summary gets.
 _MAX_CHANGES, _MAX_SUMMARISED = 100, 400
@@ -76,16 +84,19 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
     if len(changes) > 1:
         _note_masqueraded_clients(rules, before, [(change, change.before) for change in changes])
         _note_masqueraded_clients(rules, after, [(change, change.after) for change in changes])
-    subject, source, connections = _connections(row, content)
+    readable = row._replace(place=row.place.readable or row.place)
+    texts, connections = _texts(readable, content, comparison.destinations.wording)
+    key_texts = {name: text for name, text in _texts(row, content, FOR_KEYS)[0].items() if text != texts[name]}
     lost = [part for part, _from_node in content.failing if part.is_loss]
     optional = {"unused": row.place.is_unused, "floating_ip": content.floating_ip,
                 "only_from_node": all(change.from_node for change in changes),
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
                 "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
-                "reason": _reason(row, content), **content.warning_fields(row.service)}
-    return {"subject": subject, "service": row.service, "family": row.family,
-            "protocol": describe_protocol(row.protocol), "destination": row.place.text, "source": source,
+                "reason": _reason(row, content), **content.warning_fields(row.service),
+                "covered_hosts": texts["covered_hosts"], KEY_TEXTS: key_texts}
+    return {"subject": texts["subject"], "service": row.service, "family": row.family,
+            "protocol": describe_protocol(row.protocol), "destination": texts["destination"], "source": texts["source"],
             "effects": [effect.value for effect in row.effects], "before": before, "after": after,
             "text": f"{connections}: {old.text(new, row.effects)} → {new.text(old, row.effects)}{_condition(changes)}",
             "loss": content.is_loss, **{key: value for key, value in optional.items() if value}}
@@ -122,31 +133,44 @@ def _reason(row: Row, content: RowContent) -> str:
 
 
 def _failure(content: RowContent) -> dict[str, Any]:
-    """Return why connections fail after the change, which kinds of clients have them, and the hosts that they lose."""
+    """Return why connections fail after the change, which kinds of clients have them, and the ports that they lose."""
     if not content.failing:
         return {}
     rules, failure = content.comparison.rules, content.failing[0][0].failure
     remote, pods = union(part.clients for part, from_node in content.failing if not from_node), rules.addresses.pods
     clients = {"pods": intersect(remote, pods) if pods else remote, "outside": subtract(remote, pods),
                THIS_NODE: any(from_node for _part, from_node in content.failing)}
-    hosts = union(part.hosts for part, _from_node in content.failing)
-    covered = intersect(rules.surroundings.networks, content.comparison.judge.pooled)
-    hosts = covered if intersect(hosts, covered) else intersect(hosts, content.comparison.judge.pooled)
     return {"failure": failure.value, "failing_clients": [kind for kind, has_kind in clients.items() if has_kind],
-            "host_ports": displaced_ports(content.changes, rules),
-            "covered_hosts": describe_addresses(rules.before, hosts) if hosts and failure == Failure.UNMASQUERADED
-            else ""}
+            "host_ports": displaced_ports(content.changes, rules)}
 
 
-def _connections(row: Row, content: RowContent) -> tuple[str, str, str]:
+def _texts(row: Row, content: RowContent, wording: Wording) -> tuple[dict[str, str], str]:
+    """Return the fields that describe addresses, and a text for the connections."""
+    subject, source, connections = _connections(row, content, wording)
+    return {"subject": subject, "destination": row.place.text, "source": source,
+            "covered_hosts": _covered_hosts(content, wording)}, connections
+
+
+def _covered_hosts(content: RowContent, wording: Wording) -> str:
+    """Return the hosts in new pools that pods lose."""
+    if not content.failing or content.failing[0][0].failure != Failure.UNMASQUERADED:
+        return ""
+    rules, pooled = content.comparison.rules, content.comparison.judge.pooled
+    hosts = union(part.hosts for part, _from_node in content.failing)
+    covered = intersect(rules.surroundings.networks, pooled)
+    hosts = covered if intersect(hosts, covered) else intersect(hosts, pooled)
+    return describe_addresses(rules.before, hosts, wording) if hosts else ""
+
+
+def _connections(row: Row, content: RowContent, wording: Wording) -> tuple[str, str, str]:
     """Return what a row is listed under, who opens its connections, and a text for these connections."""
     comparison, changes, failing = content
     rules, destination, title = comparison.rules, row.place.text, row.place.title
     remote, from_node = _senders(changes)
-    source = describe_sources(rules.before, remote, from_node, rules.addresses.pods)
+    source = describe_sources(rules.before, remote, from_node, rules.addresses.pods, wording)
     senders = ""
     if remote != complement(rules.before.local):
-        senders = describe_by_names(rules.before, remote, comparison.destinations.other_names)
+        senders = describe_by_names(rules.before, remote, comparison.destinations.other_names, wording)
     if senders:
         source = f"{senders}, {THIS_NODE}" if from_node else senders
     protocol = describe_protocol(row.protocol)

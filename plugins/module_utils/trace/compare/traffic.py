@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 PORT_CLOSES = "the port closes"
 #: The values of ``reason`` for a Service that kube-proxy refuses.
 NO_ENDPOINTS, NO_LOCAL_ENDPOINTS = "no endpoints are left", "the traffic policy Local finds no endpoint"
+#: The field of a change with the texts that identify it, where they differ from those for people.
+KEY_TEXTS = "key_texts"
 
 
 class KnownAddresses(NamedTuple):
@@ -92,6 +94,7 @@ def foreign_source_warnings(traffic: Mapping[str, Any]) -> list[str]:
 
 def row_key(change: Mapping[str, Any]) -> str:
     """Return what identifies one of the field's ``changes``."""
+    change = {**change, **change.get(KEY_TEXTS, {})}
     # The text of a node port's destination depends on link-local addresses, which come and go with each pod.
     place = ("node_addresses", "port") if change.get("node_addresses") else ("destination",)
     names = ("family", "service", "protocol", *place, "source", "interfaces", "failure")

@@ -58,6 +58,7 @@ class LostGroup(NamedTuple):
 
 def lost_groups(change: Change, node_port_options: str) -> Iterator[LostGroup]:
     """Yield the groups of a change. ``node_port_options``: the new values of those that select a node's addresses."""
+    change = change.for_keys
     is_removed, is_dropped = change.frontend == FrontendChange.REMOVED, Effect.DROPPED in change.effects
     parts = [change.family, change.service, change.protocol, change.failure, change.interfaces, change.covered_hosts,
              *change.foreign_sources, *sorted(STOPS.intersection(change.effects))]

@@ -32,7 +32,7 @@ def loss_keys(traffic: Traffic, moved: Collection[str] = ()) -> list[str]:
 
 def _keys(change: Change) -> list[str]:
     """Return a key for each kind of client. Keys have no addresses of the node, because each new pod adds one."""
-    targets = [" ".join(change.entries) or change.subject]
+    targets = [" ".join(change.entries) or change.for_keys.subject]
     if change.port:
         targets = [f"{address} {change.port}" for address in change.addresses or ["node"]]
     connections = " ".join(filter(None, (change.family, change.service, change.protocol)))
@@ -68,6 +68,7 @@ class ShownLosses(NamedTuple):
         """Return whether the plan has shown these lost connections."""
         if not self.is_old:
             return all(key in self.keys for key in _keys(change))
+        change = change.for_keys
         text = " ".join(filter(None, (change.service, change.protocol, change.destination, "from", change.source)))
         # Releases differ in their names for the connections to a range.
         may_have_other_name = bool(self.keys) and is_as_planned and not change.service

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ....module_utils.trace.compare.traffic import row_key, subject_of, unfinished_of
+from ....module_utils.trace.compare.traffic import KEY_TEXTS, row_key, subject_of, unfinished_of
 
 #: Number of services that a line of a table names.
 _MAX_NAMES = 6
@@ -109,6 +109,13 @@ class Change(NamedTuple):
     lifts: str = ""
     #: See ``row_key``.
     key: str = ""
+    #: The fields that have other texts in the keys of plans and in exact names, each with that text.
+    key_texts: tuple[tuple[str, Any], ...] = ()
+
+    @property
+    def for_keys(self) -> Change:
+        """The change with the texts that identify it in all releases."""
+        return self._replace(**dict(self.key_texts)) if self.key_texts else self
 
     @property
     def service_name(self) -> str:
@@ -219,7 +226,7 @@ def read_change(change: Mapping[str, Any]) -> Change:
                   failing_clients=tuple(change.get("failing_clients", ())),
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
                   is_only_from_node=bool(change.get("only_from_node")), key=row_key(change),
-                  host_ports=tuple(change.get("host_ports", ())),
+                  host_ports=tuple(change.get("host_ports", ())), key_texts=tuple(change.get(KEY_TEXTS, {}).items()),
                   stopped_addresses=tuple(change.get("stopped_addresses", ())),
                   node_addresses=tuple(change.get("node_addresses", ())), other_networks=other_networks, **texts)
 
