@@ -15,8 +15,10 @@ from ..plugin_utils.change.write.armed_guards import noting_guard, user_and_host
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.report.diff import without_hidden_diff
+from ..plugin_utils.common.report.repeats import alike_on_all_nodes
 from ..plugin_utils.common.runtime.time_limit import limit_guarded_role
 from ..plugin_utils.common.variables.option_variables import rewrite_messages
+from ..plugin_utils.common.variables.resolver import PLAYBOOK
 from ..plugin_utils.common.variables.settings import Variables, task_options
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 
@@ -53,4 +55,6 @@ class ActionModule(ActionBase):
                 result = run_module()
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
+        if PLAYBOOK in (task_vars or {}):
+            result = alike_on_all_nodes(result)
         return without_hidden_diff(rewrite_messages(result, options.name_variables), self._task)

@@ -15,6 +15,7 @@ from ..cluster.kinds import LOCAL_POD
 from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.programs import describe
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
@@ -171,7 +172,7 @@ class _Session:
         owner = self._owner()
         if not owner.is_program:
             return None
-        self._context.warnings.append(f"{owner.describe([self._module.name])}.")
+        self._context.warnings.append(f"{describe(owner.programs)}, so its rules are left to it.")
         return RunResult(PlanSummary(), timings=self._context.timer.timings, left_to=owner.programs[0].name)
 
     def _cache(self) -> ResultCache | None:

@@ -87,8 +87,8 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         detection = replace(detection, unknown="")
     if (processes := node.programs(PROXY_PROGRAMS)) and open_options(params) and not (running or earlier.params):
         detection = replace(detection, warnings=[PROXY_SILENT.message(
-            f"{processes[0].name} is running on this node, but does not answer on its metrics address. Its options are "
-            "detected from the rules on the node and from the cluster file"), *detection.warnings])
+            f"{processes[0].name} does not answer on its metrics address. Its options are detected from the rules on "
+            "the node and from the cluster file"), *detection.warnings])
     return detection
 
 

@@ -26,6 +26,7 @@ from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
 from ..cluster.sources import find_on_controller
+from ..report.repeats import alike_on_all_nodes
 from ..runtime.private_names import task_of
 from ..runtime.transfer import ensure_on_node, remote_state_dir
 from ..variables.evaluated_once import evaluated_once
@@ -43,10 +44,12 @@ class RuleRequest(NamedTuple):
     #: What the node gets.
     arguments: dict[str, Any]
     source: ReducedFile | None
+    #: Whether a role or playbook of the collection runs the module.
+    is_of_collection: bool = False
 
     def explained(self, result: dict[str, Any]) -> dict[str, Any]:
         """Return a result with its warnings, and with the names that the user knows."""
-        options, arguments, source = self
+        options, arguments, source, is_of_collection = self
         if source and result.get("traffic"):
             name_endpoints(result["traffic"], source.pod_names)
         if source and LAST_STAMP in result:
@@ -59,6 +62,8 @@ class RuleRequest(NamedTuple):
             warnings += MappedPods(arguments, source.path).warnings()
         if warnings:
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
+        if is_of_collection:
+            result = alike_on_all_nodes(result)
         if "cluster_sha256" in arguments:
             # Messages name the user's files, not the copy on the node.
             given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
@@ -105,7 +110,7 @@ class RuleRequests:
                                                                is_own_host)
         except ClusterFileError as error:
             raise AnsibleActionFail(options.name_variables(str(error))) from None
-        return RuleRequest(options, arguments, source)
+        return RuleRequest(options, arguments, source, bool(self._variables.get("nodenet_role_options")))
 
     def _send_cluster_file(self, arguments: dict[str, Any]) -> ReducedFile | None:
         """Replace ``cluster`` by a path on the node, and return the file that was sent.

@@ -165,6 +165,7 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
     site.export(pod=6)
     run = site.review().ok()
     assert "hand over" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
+    assert run.flat.count("kube-proxy is running") == 1
 
 
 @pytest.mark.slow
@@ -180,6 +181,7 @@ def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysc
              prerequisites_sysctl_file=str(sysctls), prerequisites_modules_file=str(tmp_path / "modules.conf"))
     review = site.review("--limit=node1").ok()
     assert "hand over to the role follow" in review.flat and "nodenet_plan" not in review.flat
+    assert review.flat.count("does not answer on its metrics address") <= 1
     assert site.is_refused("docs/follow.md. Only if it writes no rules, set node_takeover: true", "--limit=node1")
     assert host.exec("sysctl", "-n", "net.ipv4.ip_forward") == "0\n" and not sysctls.exists()
 
