@@ -63,7 +63,7 @@ class PodDirectory(NamedTuple):
     nodes: Mapping[str, str] = {}
     #: The name of the Node with each address.
     node_names: Mapping[str, str] = {}
-    #: The addresses of the Pods whose location has none, such as those in the network of their node.
+    #: The addresses of the pods whose location has none, such as those in the network of their node.
     other_pods: Mapping[str, Sequence[str]] = {}
     #: The kind of the workload of each Pod whose successor will have another name.
     owners: Mapping[str, str] = {}
@@ -90,10 +90,16 @@ class PodDirectory(NamedTuple):
     def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:
         """Return the directory of objects that may lack some Pods."""
         namespaces = {namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
-        of_endpoints = _endpoint_pods(kinds["EndpointSlice"], {*self.node_names, *self.names_by_address()}, namespaces)
+        endpoints = _current_endpoints(kinds["EndpointSlice"], namespaces)
+        taken = {*self.node_names, *self.names_by_address()}
+        of_endpoints = {name: _of_endpoints(its_endpoints, taken) for name, its_endpoints in endpoints.items()}
+        in_host_network = {name: addresses for name, its_endpoints in endpoints.items()
+                           if name not in self.pods and of_endpoints[name] == PodLocation()
+                           and (addresses := sorted(_first_addresses(its_endpoints) & self.node_names.keys()))}
         left_out = {*map(namespace_of, kinds["Pod"]), *_namespaces_with_endpoints(kinds)}
         is_snapshot = not namespaces and "Pod" in kinds_read([*kinds["Pod"], *kinds[MARKER_KIND]])
         return self._replace(pods={**of_endpoints, **self.pods}, namespaces=sorted(namespaces),
+                             other_pods={**in_host_network, **self.other_pods},
                              has_all=_has_all(kinds, namespaces, of_endpoints),
                              left_out=sorted(left_out) if is_snapshot else None)
 
@@ -196,25 +202,30 @@ def _may_be_reduced(pod: Mapping[str, Any]) -> bool:
     return bool(value_at(pod, "metadata", "annotations", FLOATING_IPS_ANNOTATION)) and not has_more
 
 
-def _endpoint_pods(slices: Iterable[Any], taken: set[str], namespaces: set[str]) -> dict[str, PodLocation]:
-    """Return the pods that endpoints refer to. ``taken``: the addresses of Pods and Nodes."""
+def _current_endpoints(slices: Iterable[Any], namespaces: set[str]) -> dict[str, Sequence[Any]]:
+    """Return the endpoints by the pod that they refer to. ``namespaces``: those whose Pods were read."""
     by_pod = defaultdict(list)
     for item in slices:
         for endpoint in mappings_among(item.get("endpoints")):
             target = mapping_in(endpoint, "targetRef")
             if target.get("kind") == "Pod":
                 by_pod[f"{target.get('namespace') or namespace_of(item)}/{target.get('name')}"].append(endpoint)
-    return {name: _of_endpoints(endpoints, taken, name.partition("/")[0] in namespaces)
-            for name, endpoints in by_pod.items()}
+    return {name: _current(endpoints, name.partition("/")[0] in namespaces) for name, endpoints in by_pod.items()}
 
 
-def _of_endpoints(endpoints: Sequence[Any], taken: set[str], has_pods: bool) -> PodLocation:
+def _current(endpoints: Sequence[Any], has_pods: bool) -> Sequence[Any]:
     """Endpoints lag behind. Some can be those of an earlier pod with this name, whose address is in use again."""
     current = [endpoint for endpoint in endpoints if not value_at(endpoint, "conditions", "terminating")]
-    if not (current or has_pods):
-        current = list(endpoints)
-    addresses = _addresses(text for endpoint in current
-                           for text in list_or_empty(endpoint.get("addresses"))[:1]) - taken
+    return current if current or has_pods else endpoints
+
+
+def _first_addresses(endpoints: Iterable[Any]) -> set[str]:
+    return _addresses(text for endpoint in endpoints for text in list_or_empty(endpoint.get("addresses"))[:1])
+
+
+def _of_endpoints(current: Sequence[Any], taken: set[str]) -> PodLocation:
+    """Return the location of a pod by its endpoints. ``taken``: the addresses of Pods and Nodes."""
+    addresses = _first_addresses(current) - taken
     if not addresses:
         return PodLocation()
     node, *other_nodes = {str(endpoint.get("nodeName") or "") for endpoint in current}
