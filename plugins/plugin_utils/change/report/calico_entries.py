@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ....module_utils.felix.address_names import FLOATING_IPS, POOLS
-from ....module_utils.trace.compare.effects import STOPS
+from ....module_utils.felix.address_names import FLOATING_IPS, MASQUERADED, POOLS
+from ....module_utils.trace.compare.effects import STOPS, Effect
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
@@ -91,15 +91,18 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
     hosts, (sign, detail) = list(outlooks), _values(edit, {"masqueraded": "masqueraded", "": "not masqueraded"})
     lost = _without_reasons(rows)
     own = [row for row in lost if row.change.failure == Failure.UNMASQUERADED and not row.change.service]
-    effects = effect_lines([row for row in lost if row not in own], hosts)
+    covering = [row for row in own if sign == ADDED and row.change.covered_hosts]
+    # A new pool without masquerading can get the pods of a masqueraded one.
+    of_its_pods = [row for row in own if row not in covering
+                   and (edit.old == MASQUERADED or edit.name in row.change.entries)]
+    effects = [*_pool_losses(covering, of_its_pods, hosts),
+               *effect_lines([row for row in lost if row not in covering and row not in of_its_pods], hosts)]
     warnings = list(warnings_of([row.change for row in rows]))
-    if own:
-        effects.insert(0, _own_line(_pool_loss(edit, own), own, hosts))
-    elif sign == ADDED and any(_is_beyond(edit.name, outlook.before.get(POOLS, ())) for outlook in outlooks.values()):
-        effects.append(EffectLine("its addresses no longer count as the outside"))
+    if sign == ADDED and not covering:
+        effects += _no_longer_outside(edit.name, outlooks, rows)
     if sign == ADDED and edit.detail != WITHOUT_PODS:
         warnings += _outside_cluster_cidr(edit.name, outlooks.values())
-        warnings += [] if own else _covered_nodes(edit.name, outlooks)
+        warnings += [] if covering else _covered_nodes(edit.name, outlooks)
     return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name],
                  is_own_range=_is_own_range(edit))
 
@@ -120,11 +123,24 @@ def _covered_nodes(pool: str, outlooks: Mapping[str, Outlook]) -> Iterator[str]:
                "pods as the source, which needs a route back and may meet a firewall")
 
 
-def _pool_loss(edit: Edit, rows: Sequence[CausedChange]) -> str:
-    if edit.old is not None:
-        return "its pods lose the outside, unless that has a route to them"
-    covered = first_of(filter(None, (row.change.covered_hosts for row in rows)))
-    return f"it no longer counts as the outside, so pods lose the hosts in {covered or edit.name}"
+def _pool_losses(covering: Sequence[CausedChange], of_its_pods: Sequence[CausedChange],
+                 hosts: Sequence[str]) -> Iterator[EffectLine]:
+    """Yield the lines for lost connections to the hosts in a new pool, and for those of the pods in an old one."""
+    if covering:
+        covered = first_of(row.change.covered_hosts for row in covering)
+        yield _own_line(f"it no longer counts as the outside, so pods lose the hosts in {covered}", covering, hosts)
+    if of_its_pods:
+        yield _own_line("its pods lose the outside, unless that has a route to them", of_its_pods, hosts)
+
+
+def _no_longer_outside(pool: str, outlooks: Mapping[str, Outlook],
+                       rows: Sequence[CausedChange]) -> Iterator[EffectLine]:
+    """Yield a line for the hosts on which the traces show that a new pool ends the masquerading towards it."""
+    hosts = {row.host for row in rows if Effect.UNMASQUERADED in row.change.effects and not row.change.is_loss
+             and _is_beyond(pool, outlooks[row.host].before.get(POOLS, ()))}
+    if hosts:
+        where = "" if hosts == set(outlooks) else f" on {compact_hosts(hosts)}"
+        yield EffectLine(f"its addresses no longer count as the outside{where}")
 
 
 def _is_forwarded(row: CausedChange) -> bool:

@@ -192,7 +192,7 @@ def test_the_pool_of_load_balancers_has_no_pods_but_may_have_other_hosts(host, t
     new = {**old, "calico_masq": {**USUAL, "calico_version": "3.30", "pools": [pool]},
            **blocked(calico_version="3.30")}
     assert summary_of(host, tmp_path, old, new) == [
-        "+ pool 198.51.100.0/25: not masqueraded node1", "its addresses no longer count as the outside",
+        "+ pool 198.51.100.0/25: not masqueraded node1",
         "+ blocked range 198.51.100.0/25 node1",
         "Warning: it has no cluster IPs. Its Services keep working, but other hosts in it become unreachable",
         "+ blocked range 10.96.0.0/12 node1", "unused addresses and ports are dropped, and Services keep working"]
@@ -310,7 +310,7 @@ def test_the_effects_of_a_new_address_stand_below_its_service(host, tmp_path):
     assert "\n".join(summary_of(host, tmp_path, old, new)).partition("Warning")[0].splitlines() == [
         "LOSS ~ Service default/web: load balancer address 198.51.100.1 → 198.51.100.4 node1",
         "198.51.100.1:443, 198.51.100.1:80: removed; clients fail", "198.51.100.4:443, 198.51.100.4:80: added",
-        "+ pool 10.245.0.0/16: not masqueraded node1", "its addresses no longer count as the outside"]
+        "+ pool 10.245.0.0/16: not masqueraded node1"]
 
 
 def test_a_service_that_takes_the_address_of_another_one_has_the_effect(host, tmp_path):
