@@ -90,11 +90,7 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
     """Return the entry for a pool. ``outlooks``: those of the hosts with this edit."""
     hosts, (sign, detail) = list(outlooks), _values(edit, {"masqueraded": "masqueraded", "": "not masqueraded"})
     lost = _without_reasons(rows)
-    own = [row for row in lost if row.change.failure == Failure.UNMASQUERADED and not row.change.service]
-    covering = [row for row in own if sign == ADDED and row.change.covered_hosts]
-    # A new pool without masquerading can get the pods of a masqueraded one.
-    of_its_pods = [row for row in own if row not in covering
-                   and (edit.old == MASQUERADED or edit.name in row.change.entries)]
+    covering, of_its_pods = _typical_losses(edit, lost)
     effects = [*_pool_losses(covering, of_its_pods, hosts),
                *effect_lines([row for row in lost if row not in covering and row not in of_its_pods], hosts)]
     warnings = list(warnings_of([row.change for row in rows]))
@@ -105,6 +101,15 @@ def pool_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cause
         warnings += [] if covering else _covered_nodes(edit.name, outlooks)
     return Entry(edit.kind, edit.title, hosts, detail, sign, effects, warnings, names=[edit.name], subjects=[edit.name],
                  is_own_range=_is_own_range(edit))
+
+
+def _typical_losses(pool: Edit, lost: Sequence[CausedChange]) -> tuple[list[CausedChange], list[CausedChange]]:
+    """Return the lost connections to the hosts in a new pool, and those of a pool's pods to the outside."""
+    own = [row for row in lost if row.change.failure == Failure.UNMASQUERADED and not row.change.service]
+    covering = [row for row in own if pool.old is None and row.change.covered_hosts]
+    # A new pool without masquerading can get the pods of a masqueraded one.
+    return covering, [row for row in own if row not in covering
+                      and (pool.old == MASQUERADED or pool.name in row.change.entries)]
 
 
 def _without_reasons(rows: Sequence[CausedChange]) -> list[CausedChange]:
@@ -125,7 +130,7 @@ def _covered_nodes(pool: str, outlooks: Mapping[str, Outlook]) -> Iterator[str]:
 
 def _pool_losses(covering: Sequence[CausedChange], of_its_pods: Sequence[CausedChange],
                  hosts: Sequence[str]) -> Iterator[EffectLine]:
-    """Yield the lines for lost connections to the hosts in a new pool, and for those of the pods in an old one."""
+    """Yield the lines for the result of ``_typical_losses``."""
     if covering:
         covered = first_of(row.change.covered_hosts for row in covering)
         yield _own_line(f"it no longer counts as the outside, so pods lose the hosts in {covered}", covering, hosts)

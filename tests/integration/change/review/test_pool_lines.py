@@ -18,9 +18,11 @@ PODS_LOSE = "its pods lose the outside, unless that has a route to them"
 @pytest.mark.parametrize(("old", "new", "expected"), [
     ({"10.244.0.0/16": True}, {"10.244.0.0/16": True, "10.245.0.0/16": False}, {"10.245.0.0/16": [NOT_OUTSIDE]}),
     ({"10.244.0.0/16": False}, {"10.244.0.0/16": False, "10.245.0.0/16": True}, {"10.245.0.0/16": []}),
+    ({"10.244.0.0/16": True}, {"10.244.0.0/16": True, "192.0.0.0/16": True},
+     {"192.0.0.0/16": ["it no longer counts as the outside, so pods lose the hosts in 192.0.2.0/24"]}),
     ({}, {"10.244.0.0/16": True}, {"10.244.0.0/16": []}),
     ({"10.244.0.0/16": True}, {"10.244.0.0/17": False}, {"10.244.0.0/16": [PODS_LOSE], "10.244.0.0/17": [PODS_LOSE]})],
-    ids=["beside masquerading", "without masquerading", "first", "replaced"])
+    ids=["beside masquerading", "without masquerading", "covering", "first", "replaced"])
 def test_a_new_pool_has_only_its_traced_effects(tmp_path, old, new, expected):
     def modules(pools):
         entries = [{"cidr": cidr, "masquerade": is_masqueraded} for cidr, is_masqueraded in pools.items()]
