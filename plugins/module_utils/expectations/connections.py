@@ -249,7 +249,12 @@ class ConnectionFinder:
         layout, name = self._layout, expectation.target.name
         if layout.is_external_name(name):
             raise Unresolved(f"the Service {name} is an ExternalName, whose address only DNS knows", is_certain=False)
-        frontends = _of_kind(_with_port(list(layout.frontends(name)), expectation.target), expectation, is_outside)
+        frontends = _with_port(list(layout.frontends(name)), expectation.target)
+        kinds = {frontend.kind for frontend in frontends}
+        is_proxied = LOAD_BALANCER not in kinds and NODE_PORT in kinds and layout.has_proxy_balancer(name)
+        if is_proxied and expectation.works and expectation.frontend == LOAD_BALANCER:
+            expectation = expectation._replace(frontend=NODE_PORT)
+        frontends = _of_kind(frontends, expectation, is_outside)
         if layout.is_headless(name):
             return self._of_endpoints(frontends, expectation.works)
         own = self._view.addresses

@@ -240,6 +240,11 @@ class ClusterLayout:
         """Return whether a Service is only a name in DNS."""
         return bool(value_at(self.services[service], "spec", "type") == "ExternalName")
 
+    def has_proxy_balancer(self, service: str) -> bool:
+        """Return whether a load balancer of a Service has ``ipMode: Proxy``, so that it connects to the node ports."""
+        ingress = value_at(self.services[service], "status", "loadBalancer", "ingress")
+        return any(entry.get("ipMode") == "Proxy" for entry in mappings_among(ingress))
+
     def has_no_ready_pods(self, frontend: ServiceFrontend) -> bool:
         """Return whether the Service has EndpointSlices in the frontend's family, and none has a serving endpoint."""
         slices = [item for item in self._slices.get(frontend.service, ())

@@ -20,6 +20,7 @@ from support.samples.builders import endpoint, endpoint_slice, service
 PORTS = [{"name": "http", "port": 80, "nodePort": 30080}]
 SERVICES = {"internal": {}, "node port": {"ports": PORTS}, "balancer": {"ports": PORTS, "lb": ["203.0.113.10"]},
             "local": {"ports": PORTS, "lb": ["203.0.113.10"], "externalTrafficPolicy": "Local"},
+            "proxy": {"ports": PORTS, "lb": [{"ip": "203.0.113.10", "ipMode": "Proxy"}]},
             "headless": {"clusterIP": "None"}, "name": {"type": "ExternalName"}}
 NODES = [{"kind": "Node", "metadata": {"name": f"node{number}"}, "spec": {"podCIDR": f"10.244.{number}.0/24"},
           "status": {"addresses": [{"type": "InternalIP", "address": f"192.0.2.1{number}"}]}} for number in (1, 2, 3)]
@@ -43,6 +44,7 @@ def connections(kind="internal", **keys):
     ("node port", {"works": False}, "192.0.2.11:30080, 198.18.0.11:30080"),
     ("balancer", {"from": "nodes"}, "10.96.0.10:80, 192.0.2.11:30080, 203.0.113.10:80"),
     ("balancer", {"frontend": "load_balancer"}, "203.0.113.10:80"),
+    ("proxy", {"frontend": "load_balancer"}, "192.0.2.11:30080"),
     ("local", {}, "192.0.2.11:30080, 203.0.113.10:80 node2"),
     ("local", {"via": ["edge", "node2"]}, "192.0.2.11:30080, 203.0.113.10:80 node2"),
     ("local", {"via": "edge"}, "192.0.2.11:30080, 203.0.113.10:80"),
