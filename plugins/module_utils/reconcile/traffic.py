@@ -6,10 +6,11 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
 from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.model import NftTable
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
@@ -19,7 +20,7 @@ from ..trace.compare.pools import CALICO_TABLE, Pools
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects, unfinished_of
 from ..trace.model.limits import MOST_DESTINATIONS
-from ..trace.model.ranges import union
+from ..trace.model.ranges import intersect, union
 from ..trace.model.values import network_ranges
 from .node_rules import nftables_tables, other_tables
 
@@ -64,11 +65,25 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
+        change = _with_floating_ips(change, tables)
         pools = Pools.of(change.after.with_tables(tables))
         # On a node with both dataplanes, the sets of iptables can change.
         if pools.all and not Pools.of(change.before).all and not Pools.of(change.after).all:
             return change._replace(pools=pools)
     return change
+
+
+def _with_floating_ips(change: RulesChange, tables: Mapping[str, NftTable]) -> RulesChange:
+    """Return a change with Calico's table if a Service can take the address of one of its floating IPs."""
+    # A run without changes loads no code that compares traffic.
+    from ..trace.compare.claims import floating_ips_in
+    from ..trace.compare.frontends import service_addresses
+
+    floating_ips = floating_ips_in(change.after.with_tables(tables))
+    if not floating_ips or not intersect(floating_ips, union([service_addresses(change.after), change.after.local])):
+        return change
+    before, after = (rules.with_tables({**rules.tables, **tables}) for rules in (change.before, change.after))
+    return change._replace(before=before, after=after)
 
 
 def check_traffic(traffic: TrafficEffects, refuse: Sequence[str]) -> None:

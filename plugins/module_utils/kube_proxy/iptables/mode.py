@@ -21,6 +21,7 @@ from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.iptables.dataplane import IptablesDataplane
 from ...reconcile.iptables.plan import IptablesPlan
+from ..claims import claims_in
 from ..differences import explain_rules
 from ..ipvs.names import IPVS_SIGN
 from ..mode import ModeInput, WritableMode
@@ -46,7 +47,8 @@ class IptablesMode(WritableMode[IptablesPlan]):
         dataplane = IptablesDataplane(
             partial(_desired_state, source), partial(_absent_state, source.warnings, params.state, node),
             partial(other_proxies, node), source.warnings, titles=chain_titles, service_of=port_name_in,
-            node_addresses=source.node_addresses, pods=params.pod_cidrs, replaces=replaces)
+            node_addresses=source.node_addresses, pods=params.pod_cidrs, replaces=replaces,
+            claims=claims_in(source.cluster))
         if params.state == "present":
             dataplane = dataplane._replace(differences=partial(explain_rules, params, node))
         if params.conntrack_cleanup:

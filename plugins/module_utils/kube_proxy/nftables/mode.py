@@ -19,6 +19,7 @@ from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.nftables.dataplane import NftablesDataplane
 from ...reconcile.nftables.plan import NftablesPlan
+from ..claims import claims_in
 from ..differences import explain_tables
 from ..mode import ModeInput, WritableMode, runs_beside_proxy
 from ..objects.cluster import Cluster, terminating_endpoints
@@ -50,7 +51,7 @@ class NftablesMode(WritableMode["NftablesPlan"]):
             self.table, partial(_desired_table, source, runs_beside_proxy(params, node)), names.is_of_service,
             names.service_in, partial(other_proxies, node), source.warnings, node_addresses=source.node_addresses,
             addresses=partial(known_addresses, params.pod_cidrs), replaces=replaces,
-            set_origin=partial(set_origin, node, params.takeover))
+            set_origin=partial(set_origin, node, params.takeover), claims=claims_in(source.cluster))
         if source.cluster is not None:
             dataplane = dataplane._replace(explain=partial(explain_tables, params, node))
         if params.conntrack_cleanup:

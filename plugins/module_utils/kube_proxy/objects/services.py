@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...netfilter.model import IPV4, IPV6
-from ...netfilter.rules.addresses import Address, Network
+from ...netfilter.rules.addresses import Address, Network, family_of, parse_address
 from ..versions import ProxyVersion
 from .fields import Parsed, ProxyObject
 
@@ -56,6 +56,8 @@ class ServicePort(NamedTuple):
     is_cluster_dns: bool = False
     #: The external IPs that get no rules because of a feature gate. They are not in ``external_ips``.
     refused_external_ips: tuple[str, ...] = ()
+    #: The addresses of load balancers with ``ipMode: Proxy``. They get no rules.
+    load_balancer_proxies: tuple[str, ...] = ()
 
     @property
     def is_essential(self) -> bool:
@@ -84,6 +86,7 @@ class _Frontends(NamedTuple):
     external_ips: list[Address]
     load_balancer_vips: list[Address]
     source_ranges: list[Network]
+    load_balancer_proxies: Sequence[Address] = ()
 
 
 #: Most Services have none of these addresses.
@@ -119,13 +122,18 @@ def read_service(item: ProxyObject, version: ProxyVersion) -> dict[str, list[Ser
     for family, cluster_ip in cluster_ips.items():
         external_ips, vips, source_ranges = _of_family(item, frontends, family, version)
         served, refused = (external_ips, ()) if version.serves_external_ips else ((), external_ips)
+        proxies = _texts_in(frontends.load_balancer_proxies, family)
         service_ports[family] = [
             ServicePort(key, name, cluster_ip, port, node_port, served, vips, source_ranges, affinity,
                         internal_local, external_local, health_check, hints, port == _DNS_PORT and _is_dns(item),
-                        refused)
+                        refused, proxies)
             for key, name, port, node_port in ports
         ]
     return service_ports
+
+
+def _texts_in(addresses: Sequence[Address], family: str) -> tuple[str, ...]:
+    return tuple(address.text for address in addresses if address.family == family)
 
 
 def _is_dns(item: ProxyObject) -> bool:
@@ -216,15 +224,17 @@ def _frontends(item: ProxyObject, spec: Mapping[str, Any], version: ProxyVersion
         item.network(f"spec.loadBalancerSourceRanges[{index}]", text)
         for index, text in enumerate(item.texts(spec, "loadBalancerSourceRanges", "spec.loadBalancerSourceRanges"))
     ]
-    vips = []
+    vips, proxies = [], []
     for index, entry in enumerate(item.mappings(load_balancer, "ingress", "status.loadBalancer.ingress")):
         field = f"status.loadBalancer.ingress[{index}].ip"
         text = item.text(entry, "ip", field)
         if text and (not version.load_balancer_ip_mode or entry.get("ipMode") in (None, "VIP")):
             vips.append(item.address(field, text))
+        elif text and entry.get("ipMode") == "Proxy" and family_of(text):
+            proxies.append(parse_address(text))
     return _Frontends(_unique(item, "spec.externalIPs", external_ips),
                       _unique(item, "status.loadBalancer.ingress", vips),
-                      _unique(item, "spec.loadBalancerSourceRanges", source_ranges))
+                      _unique(item, "spec.loadBalancerSourceRanges", source_ranges), proxies)
 
 
 def _unique(item: ProxyObject, field: str, values: Sequence[Parsed | None]) -> list[Parsed]:
@@ -241,7 +251,7 @@ def _of_family(item: ProxyObject, frontends: _Frontends, family: str, version: P
     """Return external IPs, load balancer IPs and source ranges of one family."""
     if frontends is _NO_FRONTENDS:
         return (), (), ()
-    vips = tuple(address.text for address in frontends.load_balancer_vips if address.family == family)
+    vips = _texts_in(frontends.load_balancer_vips, family)
     source_ranges = tuple(network for network in frontends.source_ranges if network.family == family)
     field = "spec.loadBalancerSourceRanges"
     if vips and frontends.source_ranges and not source_ranges:

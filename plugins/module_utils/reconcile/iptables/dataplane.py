@@ -21,6 +21,7 @@ from ...netfilter.plan.state_text import render_current, render_desired, render_
 from ...netfilter.rules.compare import same_chain
 from ...netfilter.rules.save_format import native_table_in
 from ...trace.compare.address_names import AddressName
+from ...trace.compare.traffic import ClaimsAt
 from ...trace.evaluate.rule_set import RuleSet
 from ..context import RunContext
 from ..dataplane import Dataplane
@@ -62,6 +63,8 @@ class IptablesDataplane(NamedTuple):
     replaces: Dataplane | None = None
     #: Return the value for ``FamilyState.too_new_sets``.
     too_new_sets: Callable[[FamilyState], Mapping[str, int]] = lambda _state: {}
+    #: What the Services claim, for the effects on traffic.
+    claims: ClaimsAt | None = None
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""

@@ -108,7 +108,7 @@ class IptablesPlan:
                 after = before.with_tables({**change.tables_after, **beside},
                                            _find_set(self._node, change, changed_sets) if changed_sets else None)
                 yield RulesChange(before, after, changed_sets, known_pods(family, self._dataplane.pods)._replace(
-                    names=self._dataplane.address_names(before, after)))
+                    names=self._dataplane.address_names(before, after), claims=self._dataplane.claims))
 
     def rules_in(self, chain: str) -> Iterator[tuple[Sequence[str], Sequence[str]]]:
         """Yield the rules of a chain before and after the run, for each table."""
@@ -132,8 +132,9 @@ class IptablesPlan:
             after, (lambda name: sets[name] if name in sets else find_before(name)) if sets else None)
         names = self._dataplane.address_names(change.before, rules) or change.addresses.names
         pods = change.addresses.pods or known_pods(rules.family, self._dataplane.pods).pods
+        claims = self._dataplane.claims or change.addresses.claims
         return RulesChange(change.before, rules, [*change.changed_sets, *sets],
-                           change.addresses._replace(names=names, pods=pods))
+                           change.addresses._replace(names=names, pods=pods, claims=claims))
 
     def markers(self) -> dict[str, Any]:
         """Return the marker rules, and whether each set has members."""

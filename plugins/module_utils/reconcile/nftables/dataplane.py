@@ -16,7 +16,7 @@ from ...netfilter.nftables.listing import table_text
 from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
 from ...netfilter.nftables.plan import TablePlan
 from ...netfilter.nftables.spelling import same_rules, without_comment
-from ...trace.compare.traffic import KnownAddresses
+from ...trace.compare.traffic import ClaimsAt, KnownAddresses
 from ..context import RunContext
 from ..dataplane import Dataplane
 from ..differences import Differences
@@ -52,6 +52,8 @@ class NftablesDataplane(NamedTuple):
     explain: Callable[[Differences, Mapping[str, TablePlan]], Differences] = lambda kinds, _plans: kinds
     #: Return who has created the current sets of a family. None if they are not repaired.
     set_origin: Callable[[str], SetOrigin] | None = None
+    #: What the Services claim, for the effects on traffic.
+    claims: ClaimsAt | None = None
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""

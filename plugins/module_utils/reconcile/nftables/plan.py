@@ -107,7 +107,8 @@ class NftablesPlan:
     def _with_tables(self, change: RulesChange, before: NftTable, after: NftTable) -> RulesChange:
         old, new = (rules.with_tables({**rules.tables, self._states[0].tool.name: table.without_clients()})
                     for rules, table in ((change.before, before), (change.after, after)))
-        return RulesChange(old, new, (), self._dataplane.addresses(change.before.family, (before, after)))
+        addresses = self._dataplane.addresses(change.before.family, (before, after))
+        return RulesChange(old, new, (), addresses._replace(claims=self._dataplane.claims or change.addresses.claims))
 
     def markers(self) -> dict[str, Any]:
         """Return family, table and name of the base chains."""

@@ -47,6 +47,7 @@ from ...text_enum import TextEnum
 from ..model.ranges import ANY, Ranges, intersect, subtract, union
 from ..model.rules import ACCEPT
 from ..model.values import LOOPBACK
+from .claims import is_proxied
 from .classes import Outcome, Shares
 from .destinations import Destinations, is_translated
 from .difference import TrafficChange
@@ -72,8 +73,8 @@ class Failure(TextEnum):
     NO_POD = "no-pod"
     #: They get a source address that the node does not have, so the replies go elsewhere.
     FOREIGN_SOURCE = "foreign-source"
-    #: A process of the node listens on their address and port, or another program leads them to a container, and
-    #: that no longer gets them. See ``host_ports.py`` and ``foreign_ports.py``.
+    #: A process of the node, a container of another program, a Service or a floating IP has their address and port,
+    #: and no longer gets them. See ``host_ports.py``, ``foreign_ports.py`` and ``claims.py``.
     DISPLACED = "displaced"
 
 
@@ -116,7 +117,7 @@ class LossJudge:
         destinations = [packets.destination] if is_frontend else _divided(
             packets.destination, self._destinations.without_hosts, self._inside)
         for sources, addresses in product(clients, destinations):
-            path = _Path(sources, addresses, is_frontend, change.from_node)
+            path = _Path(sources, addresses, is_frontend, change.from_node, is_proxied(self._rules, packets))
             before, after = (self._failures(shares, path, pools)
                              for shares, pools in ((change.before, self._old), (change.after, self._new)))
             if after:
@@ -187,11 +188,20 @@ class LossJudge:
         """Return why connections with this outcome fail; None if they can work, or if that is unknown."""
         if outcome.verdict != ACCEPT:
             return Failure.STOPPED if result_of(outcome) in STOPS else None
+        if not outcome.address and path.is_proxied:
+            return self._failure_at_balancer(outcome, path, pools)
         if not outcome.address and (path.is_frontend or intersect(path.addresses, self._destinations.without_hosts)):
             return Failure.UNSERVED
         if intersect(path.addresses, self._destinations.floating_ips) and subtract(
                 intersect(outcome.address, self._around.without_pods), self._rules.before.local):
             return Failure.NO_POD
+        return self._failure_of_replies(outcome, path, pools)
+
+    def _failure_at_balancer(self, outcome: Outcome, path: _Path, pools: Pools) -> Failure | None:
+        """A load balancer is a host like any other. Only pools show which pods need masquerading to reach it."""
+        is_masqueraded_elsewhere = not self._has_rules_of_calico and intersect(path.sources, pools.masqueraded)
+        if not outcome.new_source and (not pools.all or is_masqueraded_elsewhere):
+            return None
         return self._failure_of_replies(outcome, path, pools)
 
     def _failure_of_replies(self, outcome: Outcome, path: _Path, pools: Pools) -> Failure | None:
@@ -276,6 +286,8 @@ class _Path(NamedTuple):
     #: Whether the addresses are those of a Service or a floating IP.
     is_frontend: bool
     from_node: bool
+    #: Whether a load balancer has the addresses, and passes the connections on to a node port.
+    is_proxied: bool
 
 
 def _divided(addresses: Ranges, *sets: Ranges) -> list[Ranges]:

@@ -34,16 +34,27 @@ def changed_part(plan: TablePlan, local: Ranges) -> tuple[NftTable, NftTable]:
     keys.update(key for table in (before, after) for one in table.sets.values() for key, rest in one.elements.items()
                 if rest and rest.rpartition(" ")[2] in chains)
     addresses = {key.partition(" ")[0] for key in keys}
+    keys |= _node_ports_behind(keys, local)
 
     def is_needed(key: str) -> bool:
         address, _dot, others = key.partition(" . ")
-        if "." not in address and ":" not in address:
+        if not _is_address(address):
             return key in keys
         # Elements with two addresses are about endpoints.
         return address in addresses or others.count(" . ") > 1 or contains(local, address_number(address))
 
     whole = _looked_up_with_changed(plan, before, after)
     return _reduce(before, is_needed, whole), _reduce(after, is_needed, whole)
+
+
+def _node_ports_behind(keys: Iterable[str], local: Ranges) -> set[str]:
+    """Return the node ports that external IPs on the node come before: ``tcp . 80`` for ``192.0.2.11 . tcp . 80``."""
+    return {others for address, _dot, others in (key.partition(" . ") for key in keys)
+            if others.count(" . ") == 1 and _is_address(address) and contains(local, address_number(address))}
+
+
+def _is_address(text: str) -> bool:
+    return "." in text or ":" in text
 
 
 def _looked_up_with_changed(plan: TablePlan, before: NftTable, after: NftTable) -> set[str]:

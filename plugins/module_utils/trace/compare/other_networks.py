@@ -66,7 +66,7 @@ class OtherNetworks:
                 address = address_and_port(source)[0]
                 for route in self._routes_away_from(address):
                     for branch in self._new_uses(change, source, route):
-                        services[self._rules.before.address_text(address[0]), route.network].add(_service_on(branch))
+                        services[self._rules.before.address_text(address[0]), route.network].add(service_on(branch))
         return [{"source": source, "network": network, "services": sorted(names - {""})}
                 for (source, network), names in sorted(services.items())]
 
@@ -134,7 +134,7 @@ class OtherNetworks:
                                     for own in home)
 
 
-def _service_on(branch: Branch) -> str:
+def service_on(branch: Branch) -> str:
     """Return the Service whose chains some connections enter, as ``namespace/name``; empty if there is none.
 
     A plan of Calico's rules alone has no other source of that name.

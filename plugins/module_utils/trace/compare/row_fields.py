@@ -114,11 +114,20 @@ def _reason(row: Row, content: RowContent) -> str:
     if not lost:
         return ""
     if lost[0].failure == Failure.DISPLACED:
-        targets = sorted({port.target for change in content.changes for port in comparison.taken_ports(change)})
-        return f"another program leads this port to {', '.join(targets)}" if targets else ""
+        return _displaced(content)
     change = next(change for change in content.changes if lost[0] in comparison.failing_parts(change, row.service))
     whole = lost[0]._replace(clients=union(part.clients for part in lost), hosts=union(part.hosts for part in lost))
     return comparison.reasons.reason(comparison.destinations.without_frontends(change, row.service), whole, row.service)
+
+
+def _displaced(content: RowContent) -> str:
+    """Return who loses the connections to another rule; empty for a process of the node."""
+    comparison, changes, _failing = content
+    if targets := sorted({port.target for change in changes for port in comparison.taken_ports(change)}):
+        return f"another program leads this port to {', '.join(targets)}"
+    owners = sorted({f"the Service {taken.service}" if taken.service else "a floating IP"
+                     for change in changes for taken in comparison.taken_frontends(change)})
+    return f"this address and port belong to {' and '.join(owners)}" if owners else ""
 
 
 def _failure(content: RowContent) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from ..evaluate.summaries import Summaries
 from ..model.limits import MOST_STEPS, Budget
 from ..model.packets import SOURCE, Packets
 from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
+from .claims import SharedFrontends, TakenFrontend, is_proxied
 from .classes import Outcome, Shares, differs_for_others
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
@@ -31,7 +32,7 @@ from .reasons import LossReasons
 from .remote_pods import RemotePods
 from .restrictions import LiftJudge
 from .service_names import ServiceNames
-from .traffic import PORT_CLOSES, RulesChange
+from .traffic import PORT_CLOSES, TO_BALANCER, RulesChange
 
 
 class Row(NamedTuple):
@@ -103,6 +104,7 @@ class FamilyComparison:
         self.lifts = LiftJudge(rules, self.destinations, service_of, self.trace)
         self.remote_pods = RemotePods(rules, self.destinations, self.trace)
         self._foreign_ports = ForeignPorts(self.others, self.trace)
+        self._shared_frontends = SharedFrontends(rules, self.trace)
 
     @cached_property
     def reasons(self) -> LossReasons:
@@ -128,7 +130,14 @@ class FamilyComparison:
     def failing_parts(self, change: TrafficChange, service: str) -> list[Part]:
         """Return the connections that fail after a change."""
         taken = [Part(port.clients, port.addresses, Failure.DISPLACED, True) for port in self.taken_ports(change)]
+        taken += [Part(frontend.clients, frontend.addresses, Failure.DISPLACED, True)
+                  for frontend in self.taken_frontends(change)]
         return [*displaced_parts(change, self.rules), *taken, *self.judge.failing_parts(change, service)]
+
+    def taken_frontends(self, change: TrafficChange) -> list[TakenFrontend]:
+        """Return the connections that a Service or a floating IP loses to another one."""
+        # The search for a lockout is only about the processes of the node.
+        return [] if self.rules.follows_redirects else self._shared_frontends.taken_by(change)
 
     def taken_ports(self, change: TrafficChange) -> list[TakenPort]:
         """Return the connections that another program has led to a container before a change, and no longer does."""
@@ -158,6 +167,8 @@ class FamilyComparison:
             labels = ("forwarded", "forwarded")
         elif only(packets.destination_port) is not None and not subtract(packets.destination, self.rules.before.local):
             labels = ("the port is closed", PORT_CLOSES) if is_translated(change) else labels
+        elif is_translated(change) and is_proxied(self.rules, packets):
+            labels = (TO_BALANCER, TO_BALANCER)
         if displaced_parts(change, self.rules):
             labels = ("a process of the node", "a process of the node")
         return Side(self.rules.before, change.before, labels[0]), Side(self.rules.after, change.after, labels[1])
@@ -233,6 +244,8 @@ def _named(comparison: FamilyComparison) -> Iterator[tuple[TrafficChange, str]]:
         if change.before == change.after or _stays_in_pod(change):
             continue
         for part, service in names.by_service(_narrowed_to_endpoints(change)):
+            # A change of Calico's rules alone has no names of Services.
+            service = service or next((taken.service for taken in comparison.taken_frontends(part)), "")
             if service or subtract(part.who.packets.destination, rules.addresses.virtual) or is_translated(part):
                 yield part, service
 

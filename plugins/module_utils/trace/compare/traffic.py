@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, TypedDict
+from typing import TYPE_CHECKING, Any, NamedTuple, Optional, TypedDict
 
 from ..evaluate.rule_set import AnyTables, RuleSet
 from ..model.ranges import ANY, Ranges
@@ -21,6 +21,21 @@ if TYPE_CHECKING:
 PORT_CLOSES = "the port closes"
 #: The values of ``reason`` for a Service that kube-proxy refuses.
 NO_ENDPOINTS, NO_LOCAL_ENDPOINTS = "no endpoints are left", "the traffic policy Local finds no endpoint"
+#: The label of connections that a load balancer with ``ipMode: Proxy`` gets.
+TO_BALANCER = "to the load balancer"
+
+
+class Claim(NamedTuple):
+    """A Service that has an address and port."""
+
+    #: ``namespace/name``
+    service: str
+    #: Whether it gets no rules, because a load balancer passes the connections on to a node port.
+    is_proxied: bool = False
+
+
+#: Returns the claims to a family, protocol, port and address. None in place of the address stands for a node port.
+ClaimsAt = Callable[[str, int, int, Optional[int]], Sequence[Claim]]
 
 
 class KnownAddresses(NamedTuple):
@@ -34,6 +49,8 @@ class KnownAddresses(NamedTuple):
     local_endpoints: Ranges = ANY
     #: What users call addresses, the wider ones first.
     names: Sequence[AddressName] = ()
+    #: What the Services claim after the change; None if the change has no objects of them.
+    claims: ClaimsAt | None = None
 
 
 class RulesChange(NamedTuple):

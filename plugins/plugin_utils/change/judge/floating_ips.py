@@ -91,6 +91,14 @@ class FleetFloatingIP:
                 and self._place(host, self.before) != PodPlace.ABSENT]
 
     @property
+    def displaced_nodes(self) -> list[str]:
+        """The other hosts that have the address of a new floating IP. Its hosts and their pods no longer reach them."""
+        if self.before:
+            return []
+        return [host for host, outlook in self._outlooks.items()
+                if host not in self.after and self.address in outlook.addresses]
+
+    @property
     def unconfirmed_pods(self) -> list[str]:
         """The addresses that replace its old pod, and of which nothing shows that a pod has them."""
         return [pod for host, pod in self.after.items() if self.before and pod not in self.before.values()

@@ -30,6 +30,7 @@ from ....module_utils.expectations.results import NodePaths
 from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
+from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups
 from .evidence import HostEvidence
@@ -251,6 +252,9 @@ def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
     if floating.left and floating.after and could_work and (obstacle := floating.obstacle):
         yield Harm(Risk.LOSS if obstacle.is_certain else Risk.UNKNOWN, floating.address, reason=obstacle.text,
                    hosts=(*floating.left, *floating.joined, *floating.with_other_pod))
+    if nodes := floating.displaced_nodes:
+        yield Harm(Risk.LOSS, floating.address, hosts=tuple(floating.joined),
+                   reason=f"connections to {compact_hosts(nodes)} at this address get to its pod instead")
     for host in floating.losing_pod:
         yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,))
 

@@ -14,7 +14,7 @@ from ....module_utils.messages import join_first
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.compare.losses import Failure
-from ....module_utils.trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS
+from ....module_utils.trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS, TO_BALANCER
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change, Outcome
@@ -227,6 +227,10 @@ def _frontend_phrase(change: Change) -> str:
     is_added = change.frontend == FrontendChange.ADDED
     if _is_health_check(change):
         return f"health checks {'are now' if is_added else 'are no longer'} accepted"
+    if any(outcome.label == TO_BALANCER for outcome in change.after):
+        if change.is_loss:
+            return "connections now leave the node for the load balancer, which may have no route back to their source"
+        return "connections now leave the node for the load balancer, which uses the node port"
     if change.is_loss:
         return f"{IS_ADDED}; connections that passed the node fail" if is_added else "removed; clients fail"
     if is_added and _lacks_endpoints(change, Effect.REJECTED):

@@ -123,7 +123,9 @@ class Change(NamedTuple):
     def after_move_of(self, floating_ips: Collection[str]) -> Change:
         """Return the change as the fleet sees it: a node loses nothing with floating IPs that another takes over."""
         is_moved = self.entries and all(entry in floating_ips for entry in self.entries)
-        return self._replace(is_loss=False) if is_moved and any(old.endpoint for old in self.before) else self
+        # A Service that has the same address loses its clients to the floating IP, wherever that comes from.
+        was_served = any(old.endpoint for old in self.before) and self.failure != "displaced"
+        return self._replace(is_loss=False) if is_moved and was_served else self
 
 
 @dataclass(frozen=True)
