@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, TypedDict
+from typing import TYPE_CHECKING, Any, NamedTuple, Optional, TypedDict
 
 from ..evaluate.rule_set import AnyTables, RuleSet
 from ..model.ranges import ANY, Ranges
@@ -23,6 +23,21 @@ PORT_CLOSES = "the port closes"
 NO_ENDPOINTS, NO_LOCAL_ENDPOINTS = "no endpoints are left", "the traffic policy Local finds no endpoint"
 #: The field of a change with the texts that identify it, where they differ from those for people.
 KEY_TEXTS = "key_texts"
+#: The label of connections that a load balancer with ``ipMode: Proxy`` gets.
+TO_BALANCER = "to the load balancer"
+
+
+class Claim(NamedTuple):
+    """A Service that has an address and port."""
+
+    #: ``namespace/name``
+    service: str
+    #: Whether it gets no rules, because a load balancer passes the connections on to a node port.
+    is_proxied: bool = False
+
+
+#: Returns the claims to a family, protocol, port and address. None in place of the address stands for a node port.
+ClaimsAt = Callable[[str, int, int, Optional[int]], Sequence[Claim]]
 
 
 class KnownAddresses(NamedTuple):
@@ -36,6 +51,8 @@ class KnownAddresses(NamedTuple):
     local_endpoints: Ranges = ANY
     #: What users call addresses, the wider ones first.
     names: Sequence[AddressName] = ()
+    #: What the Services claim after the change; None if the change has no objects of them.
+    claims: ClaimsAt | None = None
 
 
 class RulesChange(NamedTuple):
