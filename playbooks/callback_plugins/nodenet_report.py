@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entri
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import first_stop
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import review_statistics
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import (
+    EARLIER_ENDS,
     LastLines,
     finish_result,
     result_statistics,
@@ -82,6 +83,7 @@ class CallbackModule(CallbackBase):
         add_last_statistics(self._statistics)
         # After Ctrl-C, Ansible calls no callback.
         atexit.register(self._print_interrupted)
+        EARLIER_ENDS.append(self._print_interrupted)
         for number in (signal.SIGTERM, signal.SIGHUP):
             previous = signal.getsignal(number)
             # nohup has asked to ignore SIGHUP.
@@ -140,7 +142,7 @@ class CallbackModule(CallbackBase):
             signal.alarm(0)
             _end_tasks()
             if self._is_open:
-                enter(JournalStep.NOTES, lines=[_INTERRUPTED])
+                enter(JournalStep.NOTES, lines=[_INTERRUPTED], is_interrupted=True)
             last = finish_result(self._run, has_succeeded=False)
             output.show_beside_pipe(list(map(printable, last.guards)))
         if self._snapshot is not None:

@@ -29,7 +29,7 @@ class JournalStep(TextEnum):
     BATCH = "batch"
     #: No later step may write: ``reason``, ``play``, and for a refusal its ``hosts`` and their ``outcomes``.
     STOP = "stop"
-    #: ``lines`` for the end of the output.
+    #: ``lines`` for the end of the output, and whether a playbook ``is_interrupted`` by a signal.
     NOTES = "notes"
     #: Whether the rollback of the running batch has helped: ``text``.
     EFFECT = "effect"

@@ -155,10 +155,10 @@ class HostProgress:
         has_changes = self.changed or any(SYSCTLS in turn.wrote for turn in self.turns)
         return outcomes.WITHOUT_RULES if has_changes else Outcome(outcomes.UNCHANGED)
 
-    def of_last_turn(self, effect: str) -> Outcome | None:
+    def of_last_turn(self, effect: str, is_interrupted: bool = False) -> Outcome | None:
         """Return the outcome if its last batch has failed on it, or has left its guard armed. Otherwise return None.
 
-        ``effect``: whether the rollback of that batch has helped.
+        ``effect``: whether the rollback of that batch has helped. ``is_interrupted``: a signal has ended the command.
         """
         member = self.turns[-1].member if self.turns else BatchMember()
         if JournalStep.UNDO in member.ended:
@@ -174,6 +174,8 @@ class HostProgress:
             return Outcome(outcomes.INTERRUPTED, f"the run has stopped during its confirmation. {_future(member)}")
         if self.left and self.left.result == outcomes.UNREACHABLE and self.left.details:
             return Outcome(outcomes.UNREACHABLE, f"{self.left.details.removesuffix('.')}. {_future(member)}")
+        if is_interrupted:
+            return Outcome(outcomes.INTERRUPTED, f"the run has stopped before its confirmation. {_future(member)}")
         reason = member.details.get("error", "it has left the run before its confirmation")
         return Outcome(outcomes.UNCONFIRMED, f"{reason}. {_future(member)}")
 

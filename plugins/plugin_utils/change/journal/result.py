@@ -104,7 +104,7 @@ class _Reader:
         self._result = CommandResult()
         self._listed: dict[str, None] = {}
         self._effect = ""
-        self._has_succeeded = False
+        self._has_succeeded = self._is_interrupted = False
 
     def add(self, entry: JournalEntry) -> None:
         step, host, _status, details = entry
@@ -116,6 +116,7 @@ class _Reader:
                 self._result.hosts[member].begin_turn(details["run_id"])
         elif step == JournalStep.NOTES:
             self._result.notes += details["lines"]
+            self._is_interrupted |= details.get("is_interrupted", False)
         elif step == JournalStep.EFFECT:
             self._effect = details["text"]
         elif step == JournalStep.ENDED:
@@ -152,7 +153,7 @@ class _Reader:
         return result
 
     def _outcome(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
-        if outcome := host.of_last_turn(self._effect):
+        if outcome := host.of_last_turn(self._effect, self._is_interrupted):
             return outcome
         outcome, kept = self._of_steps(name, host, stop), host.kept()
         if outcome is None:

@@ -34,7 +34,7 @@ from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, 
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import not_as_planned, with_advice, write_command
-from ..write.result import finish_result, result_statistics
+from ..write.result import EARLIER_ENDS, finish_result, result_statistics
 from .plan import save_review
 from .uses import RecordedUse, UseReview, review_uses
 
@@ -172,6 +172,8 @@ def finish_command() -> None:
     The processes of tasks run no functions at their exit.
     """
     try:
+        for end in EARLIER_ENDS:
+            end()
         finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
         if notes := take_notes():
             show_report(notes)

@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 import os
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -46,6 +46,8 @@ _NAME = "result"
 _MAX_BYTES = 60_000
 _UNDONE = (outcomes.ROLLED_BACK, outcomes.UNCONFIRMED)
 _TITLES = {"rollback": "the rollback", "remove": "the removal"}
+#: The callback of the playbooks adds its own end. Python may call the roles' function of ``atexit`` before it.
+EARLIER_ENDS: list[Callable[[], None]] = []
 
 
 class LastLines(NamedTuple):

@@ -147,7 +147,7 @@ def test_ctrl_c_and_the_next_operator_learn_about_the_guard(site):
     guard = node1.status()["guard"]
     note = (f"node1: the guard of run {guard['run_id']} from {guard['controller']} is armed. Unless the run is "
             f"confirmed, it restores the old rules at {guard['deadline']}")
-    assert note in output and "2 nodes: 1 interrupted, 1 not reached" in output
+    assert note in output and "2 nodes: 1 interrupted, 1 not reached" in output, output
     assert "do-not-repeat" not in output
 
     # The rules are already as this run wants them.
@@ -173,12 +173,12 @@ def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
 
 
 @pytest.mark.slow
-def test_rollback_warns_about_a_kube_proxy_that_has_started_since(site):
+def test_rollback_leaves_its_rules_to_a_kube_proxy_that_has_started_since(site):
     fleet, node1, _node2 = site
-    first = window(node1, "first", OLD)
-    second = window(node1, "second", NEW)
+    window(node1, "first", OLD)
+    rules = window(node1, "second", NEW)
     with running("kube-proxy", node1.node, fleet.folder):
-        for options, rules in ((["--check"], second), ([], first)):
+        for options in (["--check"], []):
             assert "kube-proxy is running on this node" in fleet.playbook("rollback", *options).ok().flat
             assert node1.node.saves() == rules
 
