@@ -1,6 +1,6 @@
 ---
 - name: Run the probes first
-  ansible.builtin.import_tasks: probes.yml
+  ansible.builtin.import_tasks: ../guard/probes.yml
 
 - name: Use the newer Python that the modules have needed
   ansible.builtin.set_fact:

@@ -12,6 +12,6 @@
   tags: [always]
 
 - name: Find out whether the rollback has helped
-  ansible.builtin.include_tasks: try_again.yml
+  ansible.builtin.include_tasks: ../guard/try_again.yml
   when: fleet_written.tries_again
   tags: [always]

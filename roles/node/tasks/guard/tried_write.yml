@@ -11,10 +11,10 @@
   tags: [always]
 
 - name: Let the other senders try before the write
-  ansible.builtin.import_tasks: try_others.yml
+  ansible.builtin.import_tasks: ../guard/try_others.yml
 
 - name: Write and probe
-  ansible.builtin.import_tasks: write.yml
+  ansible.builtin.import_tasks: ../guard/write.yml
 
 - name: Try the expected connections after the write
   metal.nodenet.change_step:
@@ -25,7 +25,7 @@
   tags: [always]
 
 - name: Let the other senders try after the write
-  ansible.builtin.import_tasks: try_others.yml
+  ansible.builtin.import_tasks: ../guard/try_others.yml
 
 - name: Confirm the change and stop the rollback timer
   metal.nodenet.change_step:

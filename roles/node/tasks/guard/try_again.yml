@@ -8,4 +8,4 @@
   tags: [always]
 
 - name: Let the other senders try again
-  ansible.builtin.import_tasks: try_others.yml
+  ansible.builtin.import_tasks: ../guard/try_others.yml

@@ -94,7 +94,7 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     assert fleet.saves() != one_service
     rolled_back = fleet.playbook("rollback").ok()
     assert rolled_back.changed("node1") and rolled_back.changed("node2")
-    assert rolled_back.stdout.endswith("\n2 nodes: 2 rolled back\n")
+    assert rolled_back.stdout.endswith("\n2 nodes: 2 rolled back\n\nThe result is saved in .nodenet/result.md\n")
     assert fleet.saves() == one_service
 
     fleet.playbook("remove").ok()
@@ -178,7 +178,7 @@ def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fle
         "name": "Run a command", "ansible.builtin.command": "true",
         "vars": {"ansible_netns_name": elsewhere}}]))
     run = fleet.playbook("apply", nodenet_serial=[2], nodenet_probe_tasks="probe.yml")
-    run.failed("node1: the connection was lost", "2 nodes: 1 changed, 1 unreachable")
+    run.failed("node1 has failed in the same batch", "2 nodes: 1 rolled back, 1 unreachable")
     assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is not None
     assert json.loads(agent(fleet, "node2", "status").stdout)["guard"] is None
     fleet.playbook("rollback", "--limit", "node1").ok()
@@ -267,7 +267,7 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
     shutil.rmtree(fleet.folder / ".nodenet/snapshots")
 
     before = fleet.saves()
-    apply(cluster(["10.244.1.5"], services=2)).failed("Service default/web1 is new", "1 changed, 1 not reached")
+    apply(cluster(["10.244.1.5"], services=2)).failed("Service default/web1 is new", "1 changed, 1 refused")
     assert fleet.saves()["node2"] == before["node2"]
     fleet.write("cluster.json", cluster(["10.244.1.6"]))
     apply(cluster(["10.244.1.7"])).ok()
@@ -309,3 +309,16 @@ def test_the_batches_of_the_inventory_are_used(tmp_path, nft_node):
 def test_other_playbooks_use_the_batches_of_the_inventory(tmp_path, nft_node, playbook, play):
     fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
     assert fleet.playbook(playbook, "--check").ok().text.count(f"PLAY [{play}]") == 1
+
+
+@pytest.mark.slow
+def test_files_in_the_working_directory_do_not_replace_the_tasks_of_apply(fleet: Fleet) -> None:
+    root = Path(__file__).parents[4]
+    for path in (*(root / "roles/node/tasks/guard").iterdir(), *(root / "playbooks/tasks").iterdir()):
+        fleet.write(path.name, [{"ansible.builtin.fail": {"msg": f"the user's {path.name}"}}])
+    fleet.write("own.yml", [{"ansible.builtin.fail": {"msg": "the probe fails"}}])
+    run = fleet.playbook("apply", nodenet_probe_tasks="own.yml", node_probe_expectations=True,
+                         node_expect=[{"from": "node", "to": "default/web0"}], nodenet_accept="*",
+                         nodenet_probes=[{"name": "true", "command": ["true"]}])
+    run.failed("the probe fails", "1 rolled back")
+    assert "the user's" not in run.text

@@ -169,7 +169,8 @@ def test_an_invalid_limit_stops_apply_before_it_writes(fleet):
 def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fleet):
     hang(fleet, "iptables-save | grep -q KUBE-SVC-")
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=600)
-    run.failed(f"{MESSAGE}. The node rolls back by itself", "2 nodes: 1 changed, 1 failed", "node2: the guard of run")
+    run.failed(f"{MESSAGE}. Unless the node has got its confirmation",
+               "2 nodes: 1 changed, 1 failed", "node2: the guard of run")
     assert len(hung(fleet)) == 1
     assert has_services(fleet, "node1") and has_services(fleet, "node2")
     hang(fleet, "false")
@@ -178,7 +179,7 @@ def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fl
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", ["write", "probe", "probe task"])
-def test_with_the_default_limit_a_node_that_hangs_does_not_roll_its_batch_back(fleet, place):
+def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its_batch_expire(fleet, place):
     hangs_on_node2 = ["sh", "-c", "{{ 'sleep 900' if inventory_hostname == 'node2' else 'true' }}"]
     variables = {"nodenet_probes": [{"name": "slow", "command": hangs_on_node2}]} if place == "probe" else {}
     if place == "write":
@@ -187,8 +188,8 @@ def test_with_the_default_limit_a_node_that_hangs_does_not_roll_its_batch_back(f
         tasks = fleet.write("probes.yml", [{"ansible.builtin.command": {"argv": hangs_on_node2}}])
         variables = {"nodenet_probe_tasks": str(tasks)}
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_commit_confirm_timeout=60, **variables)
-    run.failed("while the guard of node1 was running", "2 nodes: 1 changed, 1 failed")
-    assert has_services(fleet, "node1")
+    run.failed("while the guard of node1 was running", "node2 has failed in the same batch", "1 rolled back, 1 failed")
+    assert not has_services(fleet, "node1")
     assert not (fleet.state_dir("node1") / "guard/armed.json").exists()
     wait_until(lambda: not (fleet.state_dir("node2") / "guard/armed.json").exists(), "the guard has expired", 90)
     wait_until(lambda: not has_services(fleet, "node2"), "node2 has rolled back")
@@ -207,7 +208,7 @@ def test_another_playbook_on_the_command_line_takes_neither_limit_nor_report_awa
     hang(fleet)
     run = run_playbook(fleet.folder, str(first), "metal.nodenet.apply", nodenet_serial=2, nodenet_node_timeout=LIMIT)
     run.failed(MESSAGE, "waiting for node2")
-    assert "2 nodes: 1 changed, 1 failed" in run.stdout.partition("PLAY RECAP")[2].partition("PLAY RECAP")[2]
+    assert "2 nodes: 1 failed, 1 not reached" in run.stdout.partition("PLAY RECAP")[2].partition("PLAY RECAP")[2]
 
 
 @pytest.mark.slow
