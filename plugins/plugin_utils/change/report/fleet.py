@@ -24,6 +24,7 @@ from ...common.report.groups import (
     traffic_key,
 )
 from ...common.report.own_values import join_own_values
+from ...common.report.repeats import join_modules
 from ...common.report.results import OUTLOOK
 from ...common.report.traffic import PLAN
 from ..judge.evidence import HostEvidence
@@ -84,9 +85,9 @@ class Fleet:
     @property
     def shown_warnings(self) -> dict[str, list[str]]:
         """The warnings for people."""
-        return join_own_values({
+        return join_own_values(join_modules({
             text: shown for text, hosts in self.warnings.items()
-            if (shown := [host for host in hosts if host not in self.idle_warnings.get(text, ())])})
+            if (shown := [host for host in hosts if host not in self.idle_warnings.get(text, ())])}))
 
     @property
     def changed_hosts(self) -> list[str]:

@@ -203,8 +203,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "plan": "in every playbook, the seconds after which a node that has not finished one command or file transfer "
                 "has failed. See docs/limits.md",
         "apply": "as in plan.yml, but the default is at least twice nodenet_commit_confirm_timeout. Without this "
-                 "variable, a node that hangs fails in time for the others of its batch to be confirmed. If you set "
-                 "it, keep it well below the guard's timeout, or a node that hangs makes its whole batch roll back"},
+                 "variable, a node that hangs fails before the guards of its batch expire, and the run rolls the "
+                 "others back. If you set it, keep it well below the guard's timeout"},
         computed_default="240, and 1 more for each 50 services; 1800 to install packages", per_host=True,
         harmless="the guard rolls a node back, however long the controller waits", limits=(1, 1_000_000_000)),
     "nodenet_probes": _setting("list", "apply", {
