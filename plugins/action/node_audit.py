@@ -34,7 +34,7 @@ from ..module_utils.commands.node_audit import (
 from ..module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ..module_utils.diagnosis.check import tracebacks_to
 from ..module_utils.diagnosis.summary import NODE
-from ..module_utils.finding import FAILED, worst_verdict
+from ..module_utils.finding import FAILED, Finding, worst_verdict
 from ..module_utils.messages import printable, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.option_table import given_options
@@ -56,13 +56,14 @@ from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
 from ..plugin_utils.common.variables.option_variables import rewrite_messages
-from ..plugin_utils.common.variables.settings import KUBE_PROXY, Variables, audit_options, audited_modules
+from ..plugin_utils.common.variables.settings import KUBE_PROXY, Variables
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.diagnose.audit.busy import audit_once, audit_with_changes
 from ..plugin_utils.diagnose.audit.collect import keep_node
 from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, services_digest
 from ..plugin_utils.diagnose.audit.labels import audit_with_labels
 from ..plugin_utils.diagnose.audit.recent import read_recent
+from ..plugin_utils.diagnose.audit.scope import AuditScope
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
 from ..plugin_utils.diagnose.workloads.store import workloads_of_node
 
@@ -105,17 +106,17 @@ class ActionModule(ActionBase):
         given = arguments["modules"]
         if arguments["tolerance"] < 0:
             raise ValueError(f"tolerance: {arguments['tolerance']} is negative. Use a number of seconds")
-        modules = audited_modules(self._variables, bool(arguments["snapshot"].get("calico"))) if given is None else ()
-        of_roles = {name: audit_options(name, self._variables) for name in modules}
+        scope = AuditScope.of(self._variables, arguments["snapshot"]) if given is None else AuditScope()
+        of_roles = scope.options
         options = self._options(
             arguments, {name: of_role.values for name, of_role in of_roles.items()} if given is None else given, host)
-        by_default = given is None and self._variables.get("node_calico_nat") is None
-        request = AuditRequest({}, {}, [name for name in options if by_default and name != KUBE_PROXY])
+        request = AuditRequest({}, {}, scope.by_default)
         results = self._results(request, options, arguments, host)
         for name, of_role in of_roles.items():
             if results.get(name, {}).get("findings"):
                 results[name] = rewrite_messages(results[name], of_role.name_variables)
-        return _task_result(results, arguments["snapshot"].get("notes") or ())
+        return _task_result(results, [*map(SUSPICIOUS_INPUT.finding, arguments["snapshot"].get("notes") or ()),
+                                      *scope.left_out])
 
     def _results(self, request: AuditRequest, options: dict[str, dict[str, Any]], arguments: dict[str, Any],
                  host: str) -> dict[str, dict[str, Any]]:
@@ -213,9 +214,9 @@ class ActionModule(ActionBase):
         return response
 
 
-def _task_result(results: dict[str, dict[str, Any]], notes: Sequence[str]) -> dict[str, Any]:
+def _task_result(results: dict[str, dict[str, Any]], notes: Sequence[Finding]) -> dict[str, Any]:
     # Reports read the findings of the modules.
-    next(iter(results.values()))["findings"] += [SUSPICIOUS_INPUT.finding(note).to_json() for note in notes]
+    next(iter(results.values()))["findings"] += [note.to_json() for note in notes]
     findings = {json.dumps(finding): finding for result in results.values() for finding in result["findings"]}
     return {"changed": False, "verdict": worst_verdict({finding["severity"] for finding in findings.values()}),
             "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}

@@ -12,17 +12,19 @@ from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.followed_node import describe_follower, fix_for_follower, follower_of_services
 from ..diagnosis.summary import Summary
-from ..finding import NOTE, WARNING, Code, Finding, Message, text_of
+from ..finding import NOTE, REWRITE, WARNING, Code, Finding, Message, text_of
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.plan.tables import RULE_IN_FRONT
 from ..node_state.from_files import SavedState
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import PlanSummary
+from ..reconcile.definition import earlier_runs_on
 from ..reconcile.differences import STALE, Differences
 from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
+from ..reconcile.owner import running_owners
 from ..reconcile.result import SUMMARY, RunResult
 from .changes import Changes, services_in
-from .comparison import Compared, Comparison
+from .comparison import LEFT_OUT, Compared, Comparison
 from .diagnosed import diagnose_node
 from .incomplete import audit_incomplete
 from .unmatched import Unmatched, find_unmatched
@@ -53,6 +55,8 @@ class ModuleAudit(NamedTuple):
     summary: Summary | None = None
     #: Replaces the fix of stale rules, and of the connections that they break.
     fix_if_stale: str = ""
+    #: Replaces the general fix of other differences.
+    fix_of_drift: str = ""
 
     @property
     def findings(self) -> list[Finding]:
@@ -65,7 +69,7 @@ class ModuleAudit(NamedTuple):
     def _with_fix(self, finding: Finding) -> Finding:
         if self.fix_if_stale and finding.code in (RULES_STALE.name, NOT_DELIVERED.name):
             return finding._replace(fix=self.fix_if_stale)
-        return finding
+        return finding._replace(fix=self.fix_of_drift) if self.fix_of_drift and finding.fix == REWRITE else finding
 
     @property
     def alarms(self) -> set[str]:
@@ -99,11 +103,12 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     node = reads[-1].node
     if isinstance(node, SavedState):
         node.read_all()
+    comparisons, left_out = _without_left_out(comparisons, node)
     diagnosed = max(comparisons, key=lambda comparison: (comparison.compares_services, bool(comparison.objects)),
                     default=None)
     audits = [_audit_module(comparison, reads, changes if _is_affected(comparison, changes) else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
-    audits = [_with_follower(audited, node) for audited in audits]
+    audits = [*left_out, *(_with_writer(_with_follower(audited, node), node) for audited in audits)]
     if audits and (unreported := _unreported(node.warnings, audits)):
         audits[0] = _with_warnings(audits[0], unreported)
     if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
@@ -112,6 +117,27 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     warning = CHANGES_UNKNOWN.finding(
         f"the differences may be changes of the cluster during the audit: {changes.problem}")
     return [_with_warnings(audited, [warning]) for audited in audits]
+
+
+def _without_left_out(comparisons: Sequence[Comparison], node: NodeState) -> tuple[list[Comparison], list[ModuleAudit]]:
+    """Return the comparisons to make, and the result for Services if they are not among these."""
+    kept = [comparison for comparison in comparisons if not comparison.is_left_out(node)]
+    text = "Services are not checked, because node_kube_nat is false and no running kube-proxy was found"
+    result = RunResult(warnings=[LEFT_OUT.message(text)]) if kept else RunResult(not_compared=text)
+    return kept, [ModuleAudit(KUBE_NAT_CHAINS.name, result)] * (len(comparisons) - len(kept))
+
+
+def _with_writer(audited: ModuleAudit, node: NodeState) -> ModuleAudit:
+    """Return an audit whose fix names the program that writes the differing rules, if the node shows it."""
+    if not audited.result.changed:
+        return audited
+    is_proxy = audited.module == KUBE_NAT_CHAINS.name
+    if programs := running_owners(node, is_proxy):
+        return audited._replace(fix_of_drift=f"Restart {programs[0].name} on the node, so that it writes its rules")
+    if earlier_runs_on(audited.module, node).params:
+        return audited._replace(fix_of_drift="Review and write again, with a new export: run the role node, or "
+                                             "metal.nodenet.plan and metal.nodenet.apply")
+    return audited
 
 
 def _is_affected(comparison: Comparison, changes: Changes) -> bool:

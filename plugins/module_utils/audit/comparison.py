@@ -15,7 +15,7 @@ from ..cluster.unread import with_checked_kinds
 from ..diagnosis.networks.all_cnis import without_leftovers
 from ..diagnosis.proxy_rules import OTHER_PROXY
 from ..felix.options import CalicoOptions
-from ..finding import INFO, WARNING, Code, Message
+from ..finding import INFO, NOTE, WARNING, Code, Message
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.detect.ipvs import detect_ipvs
 from ..kube_proxy.ipvs.names import IPVS_SIGN
@@ -29,6 +29,7 @@ from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, ModuleDefinition, earlier_runs_on
 from ..reconcile.detection import detect_options, result_of_run
+from ..reconcile.owner import running_owners
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
@@ -44,6 +45,10 @@ CALICO_NOT_PLANNED = Code(
 CALICO_NOT_FOUND = Code("calico-not-found", WARNING,
                         "the cluster has Calico, but the node has no kube-proxy, no Felix and no rules of Calico",
                         "Start Felix, or set node_calico_nat", whole_node=True)
+
+
+LEFT_OUT = Code("left-out", NOTE, "the audit has left out a part, so its ok does not cover it",
+                "To check that part, remove the reason that the message names", whole_node=True)
 
 
 class Compared(NamedTuple):
@@ -62,7 +67,7 @@ class Comparison(NamedTuple):
     params: ModuleOptions
     #: The objects of the cluster. None if the parameters have them, or name a file on the node.
     objects: Sequence[Any] | None
-    #: The user has not asked for this module. It is compared because the cluster has Calico.
+    #: The user has not asked for this module. It is compared because the cluster has Calico, or kube-proxy runs.
     by_default: bool = False
     #: See ``RunContext.with_traffic``.
     with_traffic: bool = True
@@ -85,6 +90,22 @@ class Comparison(NamedTuple):
         """Whether the node should have kube-proxy's rules."""
         return self.module.has_services and self.params.state == "present"
 
+    @property
+    def _is_default_calico(self) -> bool:
+        return self.by_default and not self.module.has_services
+
+    def is_left_out(self, node: NodeState) -> bool:
+        """Return whether the rules of Services are neither the collection's nor those of a running kube-proxy."""
+        if not (self.by_default and self.module.has_services):
+            return False
+        try:
+            names = {program.name for program in running_owners(node, has_services=True)}
+            # A program such as k3s can have its proxy switched off.
+            return "kube-proxy" not in names and not (names and _has_proxy_rules(self._context(node)))
+        except NetfilterError:
+            # The comparison reports it.
+            return False
+
     def _context(self, node: NodeState) -> RunContext:
         if self.module is KUBE_NAT_CHAINS:
             return audit_context(self.params, self.module.tables, node, PROXY_CHAINS)
@@ -105,7 +126,7 @@ class Comparison(NamedTuple):
     def _compare(self, context: RunContext, changing: Mapping[str, States]) -> Compared:
         node, warnings = context.node, context.warnings
         is_managed = bool(earlier_runs_on(self.module.name, node).params)
-        if self.by_default and not is_managed and not expects_calico(context):
+        if self._is_default_calico and not is_managed and not expects_calico(context):
             warnings.append(CALICO_NOT_FOUND.message(
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
                 "node_calico_nat: true to manage them, or false to leave them out"))
@@ -118,17 +139,21 @@ class Comparison(NamedTuple):
         services = ServiceComparison(detection, changing, context) if self.compares_services else None
         build = partial(self.module.build, detection.params, detection.objects, context)
         result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
-        if self.by_default and result.changed:
+        if self._is_default_calico and result.changed:
             warnings.append(CALICO_NOT_PLANNED.message(
                 "plan and apply leave Calico's rules out unless you set node_calico_nat: true"))
         return Compared(result, services)
+
+
+def _has_proxy_rules(context: RunContext) -> bool:
+    return TABLE in context.node.table_names() or any(
+        "\n-A KUBE-SVC-" in one.dump.text or IPVS_SIGN in one.dump.text for one in context.rules_to_remove())
 
 
 def _replaced_proxy(context: RunContext) -> Message:
     """Return a reason not to compare if the node has another proxy, and neither kube-proxy nor its rules."""
     node = context.node
     others = without_leftovers(other_proxies(node), node)
-    if not others or node.programs(PROXY_PROGRAMS) or TABLE in node.table_names() or any(
-            "\n-A KUBE-SVC-" in one.dump.text or IPVS_SIGN in one.dump.text for one in context.rules_to_remove()):
+    if not others or node.programs(PROXY_PROGRAMS) or _has_proxy_rules(context):
         return ""
     return OTHER_PROXY.message(f"{describe(others)}, and there are no service rules of kube-proxy to compare")

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from .checks import (
+    absent_pods,
     address_conflicts,
     arrivals,
     bgp_sessions,
@@ -65,6 +66,8 @@ CHECKS = (
     pod_traffic.CHECK,
     delivery.CHECK,
     pod_routes.CHECK,
+    absent_pods.FLOATING_CHECK,
+    absent_pods.ENDPOINTS_CHECK,
     address_conflicts.CHECK,
     bound_addresses.CHECK,
     tunnels.CHECK,

@@ -15,7 +15,7 @@ from ..node_state.parts.listeners import NODE_LISTENERS
 from ..reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from ..trace.evaluate.connection import Exchange
 from ..trace.model.describe import describe_endpoint
-from ..trace.model.ranges import intersect
+from ..trace.model.ranges import Ranges, intersect
 from ..trace.model.rules import DNAT, DROP, REJECT
 from ..trace.model.values import LOOPBACK
 from .cause import NOT_DIAGNOSED, Cause, Status
@@ -37,7 +37,8 @@ REDIRECTED = Code("redirected", NOTE, "a rule sends requests to the node itself,
 def _fix_for_writer(view: NodeView) -> str:
     """Return the fix for wrong rules of services, which names the program that is meant to write them."""
     follower = follower_of_services(view.state)
-    fix = fix_for_follower(follower) if follower else "Check that kube-proxy runs there and reaches the API server"
+    fix = fix_for_follower(follower) if follower else (
+        "Check that kube-proxy runs there and reaches the API server. After a flush, restart it")
     return f"{fix}. metal.nodenet.verify shows what differs"
 
 
@@ -89,14 +90,7 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
                      "AllowServiceExternalIPs is off")
     source = branch.with_original_source().packets.source
     if not exchange.works:
-        drop, step = drop_of(exchange), exchange.deciding_step
-        if branch.original or intent.client_kind == OTHER_NODES or drop.code != BLOCKED or (
-                step.effect not in (DROP, REJECT) or not view.is_own(step.table, step.chain)):
-            return None
-        refused = refusal(intent, source)
-        if refused:
-            return refused._replace(step=step)
-        return _on_loopback(exchange, intent) or drop._replace(code=NOT_DELIVERED, fix=_fix_for_writer(view))
+        return _dropped(exchange, intent, source)
     is_local = exchange.request.is_local
     if endpoint_of(view, branch.packets, intent.endpoints or ()):
         return None
@@ -111,6 +105,34 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
         return Cause(REDIRECTED, "the node itself receives requests for the cluster IP", outcome=Status.UNKNOWN,
                      fix="Check the program that listens there, such as node-local DNS")
     return refusal(intent, source) or _untranslated(exchange, intent)
+
+
+def _dropped(exchange: Exchange, intent: Intent, source: Ranges) -> Cause | None:
+    """Return a cause if a request is dropped that no rule has translated."""
+    view, drop, step = intent.view, drop_of(exchange), exchange.deciding_step
+    if exchange.request.branch.original or intent.client_kind == OTHER_NODES or drop.code != BLOCKED or (
+            step.effect not in (DROP, REJECT)):
+        return None
+    is_own = view.is_own(step.table, step.chain)
+    if not (is_own or _lacks_translation(exchange, intent)):
+        return None
+    if refused := refusal(intent, source):
+        return refused._replace(step=step) if is_own else refused
+    if not is_own:
+        # A blocked range or a firewall drops all that is left. With the missing rule, it would see other packets.
+        return _untranslated(exchange, intent)
+    return _on_loopback(exchange, intent) or drop._replace(code=NOT_DELIVERED, fix=_fix_for_writer(view))
+
+
+def _lacks_translation(exchange: Exchange, intent: Intent) -> bool:
+    """Return whether a dropped request has passed the place where this node should have translated it."""
+    view, step, destination = intent.view, exchange.deciding_step, exchange.request.branch.packets.destination
+    if exchange.later or step.hook == "PREROUTING" or (step.hook == "OUTPUT" and "filter" not in step.table):
+        return False
+    if intersect(destination, view.rules.local):
+        # IPVS translates after the chain INPUT, and a DNS cache can have a cluster IP.
+        return view.mode.translates_with_rules and intent.frontend_kind != CLUSTER_IP
+    return not intersect(destination, view.node_addresses)
 
 
 def _untranslated(exchange: Exchange, intent: Intent) -> Cause:

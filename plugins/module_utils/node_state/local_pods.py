@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import ExitStack
 from ipaddress import ip_address, ip_network
 
@@ -15,19 +16,24 @@ from .state import NodeState
 
 
 def may_have_pod(node: NodeState, address: str) -> bool:
-    """Return False only if the node shows that none of its pods has an address.
+    """Return False only if the node shows that none of its pods has an address."""
+    return not absent_pods(node, [address])
+
+
+def absent_pods(node: NodeState, addresses: Sequence[str]) -> list[str]:
+    """Return those addresses of which the node shows that none of its pods has them.
 
     The network namespaces of the pods tell that best. A pod with a virtual machine has its address only in a route. If
     no namespace is visible, a pod on a bridge can have any address of that bridge.
     """
     try:
         with ExitStack() as cleanup:
-            namespaces = find_namespaces(bool, {}, cleanup) if node.is_live else {}
+            namespaces = find_namespaces(bool, {}, cleanup) if node.is_live and addresses else {}
     except NetfilterError:
-        return True
-    if address in namespaces:
-        return not namespaces[address].is_abandoned
-    return _is_behind_link(node.read(NETWORK), address, counts_bridges=not namespaces)
+        return []
+    return [address for address in addresses if (
+        namespaces[address].is_abandoned if address in namespaces
+        else not _is_behind_link(node.read(NETWORK), address, counts_bridges=not namespaces))]
 
 
 def _is_behind_link(network: Network, address: str, counts_bridges: bool) -> bool:

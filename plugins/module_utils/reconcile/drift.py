@@ -39,6 +39,8 @@ NOT_DELIVERED = Code("not-delivered", DRIFT,
                      "connections to these services fail, because the rules are not the desired ones", REWRITE)
 NOT_MASQUERADED = Code("not-masqueraded", DRIFT,
                        "connections keep their source address, because the rules are not the desired ones", REWRITE)
+TRAFFIC_DIFFERS = Code("traffic-differs", INFO, "Calico's rules differ for connections of these addresses, pools or "
+                       "ranges", "Repair the rules")
 #: Code and text of each kind of differences.
 _KINDS = {MISSING: (RULES_MISSING, "missing"), CHANGED: (RULES_CHANGED, "changed"),
           LEFT_OVER: (RULES_LEFT_OVER, "left over")}
@@ -95,6 +97,10 @@ def _traffic(module: str, traffic: TrafficEffects) -> Iterator[Finding]:
         if names or count > len(changes):
             others = ", among others" if count > len(changes) else ""
             yield code.finding(f"traffic not {effect}{others}", list(dict.fromkeys(names)), module=module)
+    # The differences of kube-proxy's rules have the names of their Services, and Calico's only those of chains.
+    others_named = [subject_of(change) for change in traffic["changes"] if not _EFFECTS.keys() & {*change["effects"]}]
+    if others_named and module != "kube_nat_chains":
+        yield TRAFFIC_DIFFERS.finding("affects", list(dict.fromkeys(others_named)), module=module)
     if unfinished_of(traffic):
         yield TRAFFIC_UNKNOWN.finding(unfinished_of(traffic), module=module)
 

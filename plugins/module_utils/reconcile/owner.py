@@ -18,6 +18,10 @@ from ..state_dir import APPLIED, FOLLOW, StateDir
 from ..text_enum import TextEnum
 
 SERVICE_MODULE = "kube_nat_chains"
+#: What a user can do about a running kube-proxy.
+KEEP_PROXY = "To keep it, leave out this module with node_kube_nat: false: see docs/guide/keep-kube-proxy.md"
+PROXY_CHOICE = (f"{KEEP_PROXY}. To replace it, hand over to the role follow with the options that kube-proxy has: see "
+                "docs/follow.md")
 
 
 class OwnerKind(TextEnum):

@@ -27,6 +27,7 @@ from .flow_cleanup import (
     reported_selectors,
     start_cleanup,
 )
+from .owner import PROXY_CHOICE
 from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
@@ -125,8 +126,7 @@ def about_others(others: Sequence[OtherProgram], consequence: str = "") -> Findi
     advice = "Stop it first, or set takeover: true" if running else (
         "Stop it first if it still runs. Then set takeover: true")
     if "kube-proxy" in running:
-        advice = ("To replace it, hand over to the role follow with the options that kube-proxy has: see "
-                  "docs/follow.md. Only if it writes no rules, set takeover: true")
+        advice = f"{PROXY_CHOICE}. Only if it writes no rules, set takeover: true"
     return Finding(OTHER_PROGRAM, WARNING, "", running, len(running),
                    f"{describe(others)}. {consequence or advice}.", "")
 

@@ -80,7 +80,7 @@ def _covered_hosts(view: NodeView, table: str, chain: str) -> Iterator[Finding]:
         named = [(name, address) for name, address in addresses if intersect(blocked, address)]
         deciding = forward_drop(view, table, _packets(single(1), UPLINK, named[0][1])) if named else None
         if deciding and calico_name(deciding.chain) == CIDR_BLOCK:
-            cause = old_chains(view, deciding) or blocked_range(deciding)
+            cause = old_chains(view, deciding) or blocked_range(deciding, view)
             # Without a BGPConfiguration, an operator may have blocked the range on purpose with service_loop_block.
             if not any(item.get("kind") == "BGPConfiguration" for item in view.objects):
                 cause = cause._replace(code=RESTRICTED, fix=cause.fix or cause.code.fix)

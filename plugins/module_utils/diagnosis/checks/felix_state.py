@@ -103,8 +103,8 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     if hop.exchange.works:
         yield from _loops(hop.view, hop.sent.destination)
     elif calico_name((step := hop.exchange.deciding_step).chain) == CIDR_BLOCK:
-        yield Cause(NO_ENDPOINTS, f"no Service has this address and port. {blocked_range(step).text}", step,
-                    fix="Check address, port and protocol. If a host has this address, narrow the advertised range")
+        yield Cause(NO_ENDPOINTS, f"no Service has this address and port. {blocked_range(step, hop.view).text}", step,
+                    fix="Check address, port and protocol. If a host has this address, narrow the blocked range")
 
 
 CHECK = Check("Felix", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False,

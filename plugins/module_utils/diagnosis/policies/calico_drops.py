@@ -27,8 +27,9 @@ OLD_CALICO_CHAINS = Code(
     "old-calico-chains", BROKEN, "chains that Felix wrote before it changed its backend or dataplane drop packets",
     "Delete Calico's chains in the named place only, or reboot the node")
 ADVERTISED_RANGE = Code(
-    "advertised-range", BROKEN, "Calico drops forwarded packets to the service ranges of its BGPConfiguration, and "
-    "one of these covers nodes, pods or endpoints", "Narrow the range in the BGPConfiguration default")
+    "advertised-range", BROKEN, "Calico's rules drop forwarded packets to blocked service ranges, and one of these "
+    "covers nodes, pods or endpoints", "Narrow the range in calico_nat_service_loop_block_cidrs, or among the service "
+    "ranges that Calico advertises")
 
 #: The chains that find the chain of a pod. They drop the packets of all other interfaces of Calico.
 dispatch_chain = re.compile(r"cali-(?:(from|to)-wl-dispatch|(?:set|from)-endpoint-mark)").match
@@ -49,7 +50,7 @@ def calico_drop(drop: Cause, view: NodeView | None, exchange: Exchange, is_essen
     if dispatch_chain(chain):
         return _unknown_interface(drop, view, exchange)
     if chain == CIDR_BLOCK:
-        return blocked_range(step)._replace(in_reply=drop.in_reply)
+        return blocked_range(step, view)._replace(in_reply=drop.in_reply)
     if "DefaultEndpointToHostAction" in step.rule:
         return drop._replace(code=drop.code if is_essential else RESTRICTED,
                              fix="Set Felix's defaultEndpointToHostAction to Return, and accept only this port "
@@ -94,11 +95,14 @@ def old_chains(view: NodeView, step: Step) -> Cause | None:
                  f"to {live_place}", step, fix=f"Delete Calico's chains only in {old_place}, or reboot the node")
 
 
-def blocked_range(step: Step) -> Cause:
+def blocked_range(step: Step, view: NodeView | None) -> Cause:
     """Return the cause for a rule of the chain that prevents service loops."""
     match = _blocked_range(step.rule)
-    return Cause(ADVERTISED_RANGE, f"Calico drops forwarded packets to {match[1] if match else 'this address'} in "
-                 f"{CIDR_BLOCK}, because its BGPConfiguration advertises that range for services", step)
+    text = f"Calico drops forwarded packets to {match[1] if match else 'this address'} in {CIDR_BLOCK}"
+    if view and any(item.get("kind") == "BGPConfiguration" for item in view.objects):
+        return Cause(ADVERTISED_RANGE, f"{text}, because its BGPConfiguration advertises that range for services", step,
+                     fix="Narrow the range in the BGPConfiguration default")
+    return Cause(ADVERTISED_RANGE, f"{text}, which blocks unused service addresses", step)
 
 
 def _place(view: NodeView, table: str) -> str:

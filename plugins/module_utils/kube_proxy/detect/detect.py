@@ -21,6 +21,7 @@ from ...option_table import AUTO
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
 from ...reconcile.origin import Origin
+from ...reconcile.owner import KEEP_PROXY
 from ..arguments import FEATURE_GATES, ProxyParams
 from ..mode import WritableMode, runs_beside_proxy
 from ..modes import DEFAULT_MODE, WRITABLE_MODES, mode_named, mode_of_rules
@@ -261,5 +262,5 @@ def _decide(params: ProxyParams, clues: Clues, versions: Sequence[Source], objec
 
 def _other_mode(mode: str, wanted: str) -> str:
     """Return why nothing is compared. ``wanted``: the mode that the run would write."""
-    return (f"kube-proxy runs in {mode} mode on this node, so there are no {wanted} rules to compare. To replace it by "
-            f"{wanted} rules, stop it first, or set takeover: true")
+    return (f"kube-proxy runs in {mode} mode on this node, so there are no {wanted} rules to compare. {KEEP_PROXY}. "
+            f"To replace it by {wanted} rules, stop it first, or set takeover: true")

@@ -12,6 +12,7 @@ from typing import Any
 
 from ....module_utils.finding import UNKNOWN
 from ....module_utils.kube_proxy.review.outline import Change
+from ....module_utils.reconcile.owner import PROXY_CHOICE, SERVICE_MODULE
 from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import (
     Group,
@@ -36,7 +37,7 @@ from ..records.host_changes import HostChanges, Pins
 from .causes import HostEdits
 from .containers import ContainerReview, container_review
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
-from .entries import Entry
+from .entries import Entry, EntryKind
 from .expectations import CheckedExpectation, checked_expectations
 from .node_entries import FleetNodes
 from .refusal import unused_warnings
@@ -71,6 +72,8 @@ class Fleet:
     entries: list[Entry] = field(default_factory=list)
     #: The programs that run on a host and manage its rules, if none of these would change.
     equal_rules: dict[str, str] = field(default_factory=dict)
+    #: The hosts on which kube-proxy runs without a follower, although the collection is to manage its rules.
+    beside_proxy: list[str] = field(default_factory=list)
     #: The hosts by warning, for those of ``warnings`` that matter only if rules are written.
     idle_warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The hosts on which a write would fail, because another program manages the rules.
@@ -140,6 +143,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
+        fleet.beside_proxy += [host] * any(map(_is_beside_proxy, modules))
         for warning in record.warnings:
             fleet.warnings.setdefault(warning, []).append(host)
         if any(module.has_obstacle for module in modules):
@@ -151,8 +155,21 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     fleet.groups = sort_groups(groups.values())
     _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks)
+    _add_choice(fleet)
     _add_expectations(fleet, has_all_hosts)
     return fleet
+
+
+def _is_beside_proxy(module: ModuleResult) -> bool:
+    return module.name == SERVICE_MODULE and not (module.is_followed or module.removes_all) and any(
+        "kube-proxy" in names for names in module.running_programs.values())
+
+
+def _add_choice(fleet: Fleet) -> None:
+    """Say how to keep or replace kube-proxy. Where the rules differ, the warning of the module says it."""
+    if fleet.beside_proxy and not fleet.unwritable:
+        fleet.entries.append(Entry(EntryKind.NOTE, f"kube-proxy writes the rules of Services. {PROXY_CHOICE}",
+                                   fleet.beside_proxy, shows_hosts=False))
 
 
 def _add_expectations(fleet: Fleet, has_all_hosts: bool) -> None:

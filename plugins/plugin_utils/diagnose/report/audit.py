@@ -9,11 +9,12 @@ import textwrap
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
+from itertools import filterfalse
 from pathlib import Path
 from typing import NamedTuple
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.audit.comparison import CALICO_NOT_FOUND
+from ....module_utils.audit.comparison import CALICO_NOT_FOUND, LEFT_OUT
 from ....module_utils.diagnosis.summary import NODE, Summary
 from ....module_utils.finding import (
     BROKEN,
@@ -218,10 +219,16 @@ def _verdict(modules: Sequence[ModuleResult], error: str) -> HostFindings:
     # What several modules say in the same words concerns the node.
     shared = Counter(one._replace(module="") for one in findings if one.severity in (ERROR, UNKNOWN, WARNING))
     findings = [one._replace(module="") if shared[one._replace(module="")] > 1 else one for one in findings]
-    parts = tuple((module.name, _outcome(module)) for module in modules)
+    parts = tuple((module.name, _outcome(module)) for module in filterfalse(_is_left_out, modules))
     return HostFindings(next((module.version for module in modules if module.version), ""),
                         in_order(dict.fromkeys(findings)),
                         parts if any(outcome != OK for _name, outcome in parts) else ())
+
+
+def _is_left_out(module: ModuleResult) -> bool:
+    """Return whether the node has made no comparison. The first module also has the notes of the controller."""
+    return module.name == _MAIN and not module.counts and not module.error and module.is_compared and any(
+        finding.code == LEFT_OUT.name for finding in module.findings)
 
 
 def _outcome(module: ModuleResult) -> str:
@@ -245,6 +252,8 @@ def format_audit(audit: Audit, width: int) -> list[str]:
         lines += wrap(compact_hosts(hosts), width, f"{found.verdict:<14}{found.version or '-':<12}", " " * 26)
         for line in found.lines:
             lines += wrap(line, width, _INDENT, _INDENT + "  ")
+        for fix in dict.fromkeys(finding.fix for finding in found.findings if finding.severity == DRIFT):
+            lines += wrap(fix, width, f"{_INDENT}Fix: ", _INDENT + "  ")
     if audit.warnings or audit.causes:
         lines.append("")
     for cause, hosts in audit.causes.items():

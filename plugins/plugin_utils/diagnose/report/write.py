@@ -72,17 +72,20 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
     audit, ignored = without_ignored(audit, arguments["ignore"])
     fail_on = audit_fails_on(arguments["fail_on"], audit)
     differing = read_groups(results, audit.differing) if results else []
-    notes = [*_file_age(audit, arguments["snapshot"]), *([f"Ignored findings: {ignored}", ""] if ignored else ())]
+    # A merge has no input of its own. Your own task may have given the report no snapshot.
+    of_file = _file_note(arguments["snapshot"]) if results and arguments["snapshot"] else ""
+    notes = list(filter(None, [of_file, f"Ignored findings: {ignored}" if ignored else ""]))
+    shown = {**about, "input": of_file} if of_file else about
     data, paths = audit_data(audit, about), {}
     if dest:
         path = str(dest / "verify.json")
         AUDIT_REPORT.check_replaceable(path)
-        paths = {**write_page(audit_page(audit, differing, about), dest, "verify.html"), "verify_json": path}
+        paths = {**write_page(audit_page(audit, differing, shown), dest, "verify.html"), "verify_json": path}
         write_private(path, (json.dumps(data, indent=1) + "\n").encode())
         paths["verify_md"] = str(dest / "verify.md")
-        remarks = [*filter(None, notes), *unverified_paths_line(audit)]
+        remarks = [*notes, *unverified_paths_line(audit)]
         write_private(paths["verify_md"], format_audit_markdown(audit, about, remarks).encode())
-        paths.update(write_junit(dest, VERIFY_REPORT, audit_cases(audit, fail_on, not_compared), about))
+        paths.update(write_junit(dest, VERIFY_REPORT, audit_cases(audit, fail_on, not_compared), shown))
     *table, summary = format_audit(audit, display.columns)
     groups = [{"nodes": compact_hosts(hosts), "hosts": hosts, "verdict": found.verdict, "version": found.version,
                "lines": found.lines} for found, hosts in audit.groups.items()]
@@ -117,11 +120,12 @@ def _report_readiness(found: Readiness, about: Mapping[str, str], dest: Path | N
             "differing_hosts": list(found.not_ready), "failed_hosts": list(found.failed), **paths}
 
 
-def _file_age(audit: Audit, snapshot: dict[str, Any]) -> list[str]:
-    """Return a note if hosts differ from a cluster file, because it does not have later changes of the cluster."""
+def _file_note(snapshot: Mapping[str, Any]) -> str:
+    """Return a sentence if the nodes were compared with a file, because it lacks later changes of the cluster."""
     source = str(snapshot.get("source") or "")
-    if not audit.differing or not all(map(os.path.exists, source.split(", "))):
-        return []
-    written = min(map(os.path.getmtime, find_files(source.split(", "))))
-    age = format_age(time.time() - written)
-    return [f"{source} was written {age} ago. Later changes of the cluster appear as differences.", ""]
+    if not source:
+        return "Compared with the files or objects in the variables of the hosts, and not with the cluster."
+    if not all(map(os.path.exists, source.split(", "))):
+        return ""
+    age = format_age(time.time() - min(map(os.path.getmtime, find_files(source.split(", ")))))
+    return f"Compared with the file {source}, which was written {age} ago, and not with the cluster."

@@ -159,11 +159,13 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
         run = site.review().ok()
         assert ("the rules on node[1-2] equal those of the running kube-proxy. Only the stored configuration would "
                 "change") in run.stdout
-        assert "2 nodes: 2 with equal rules" in run.stdout and "hand over" not in run.text
+        assert "2 nodes: 2 with equal rules" in run.stdout and "metal.nodenet.apply" not in run.text
+        assert run.flat.count("node_kube_nat: false") == run.flat.count("hand over") == 1
         assert all(group["changed"] for group in saved(site)["groups"])
         assert any("hand over" in warning["text"] for warning in saved(site)["warnings"])
     site.export(pod=6)
     run = site.review().ok()
+    assert run.flat.count("node_kube_nat: false") == run.flat.count("hand over") == 1
     assert "hand over" in run.stdout and "2 to change" in run.stdout and "equal" not in run.stdout
     assert run.flat.count("kube-proxy is running") == 1
 

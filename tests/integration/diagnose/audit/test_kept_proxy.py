@@ -1,0 +1,78 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Audit and explain on nodes that keep kube-proxy, and whose inventory has ``node_kube_nat: false``."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+from support.fakes.programs import running
+from support.networks.path_network import POD
+from support.networks.tried_site import TriedSite, pods
+
+pytestmark = pytest.mark.slow
+
+FLOATING = {4: "203.0.113.70", 6: "2001:db8:f::70"}
+
+
+@pytest.fixture
+def site(tmp_path):
+    with ExitStack() as stack:
+        created = TriedSite(stack, tmp_path, with_calico=True)
+        created.options["floating_ip"]["mappings"] = [{"external": FLOATING[version], "internal": text.format(1)}
+                                                      for version, text in POD.items()]
+        created.options["service_loop_block"]["cidrs"].append("fd00:96::/112")
+        created.services["web"].endpoints = pods(2)
+        created.write_unprotected()
+        created.set([], node_kube_nat=False, node_probe_expectations=False)
+        created.start_proxy = lambda: stack.enter_context(running("kube-proxy", created.hosts["node1"], tmp_path))
+        yield created
+
+
+def reports(site):
+    return [(site.fleet.folder / f"reports/verify.{suffix}").read_text() for suffix in ("html", "md", "xml")]
+
+
+def flush_services(site):
+    for family in ("ipv4", "ipv6"):
+        site.hosts["node1"].iptables("-t", "nat", "-F", "KUBE-SERVICES", family=family)
+
+
+@pytest.mark.ci
+def test_an_audit_checks_the_services_of_a_running_kube_proxy_and_says_what_it_leaves_out(site):
+    site.start_proxy()
+    flush_services(site)
+    run = site.run("verify", "--limit=node1,node2").failed("Drift on: node1", "shop/db", "Fix: Restart kube-proxy")
+    assert "note: node2: Services are not checked, because node_kube_nat is false" in run.flat
+    for text in (run.flat, *reports(site)):
+        text = text.replace("\\", "")
+        assert "Services are not checked" in text and "host_ips is false" in text
+        assert "cluster.json, which was written" in text
+
+
+def test_a_floating_ip_without_its_pod_is_broken_although_it_equals_the_file(site):
+    site.run("verify", "--limit=node1").ok()
+    site.remove_pod(1)
+    site.run("verify", "--limit=node1").failed("Broken: node1", "[floating-ip-dead]", *FLOATING.values())
+
+
+def test_differing_rules_of_calico_name_the_address_and_the_fix(site):
+    site.hosts["node1"].iptables("-t", "nat", "-R", "cali-fip-dnat", "1", "-d", FLOATING[4], "-j", "DNAT",
+                                 "--to-destination", pods(2)[0])
+    run = site.run("verify", "--limit=node1").failed("Drift on: node1", "Fix: Review and write again")
+    assert FLOATING[4] in run.flat.partition("affects: ")[2]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("drop", ["blocked range", "policy"])
+def test_explain_names_the_missing_rule_before_a_catch_all_drop(site, drop):
+    flush_services(site)
+    source = pods(1)[0]
+    if drop == "policy":
+        source = pods(1)[1]
+        site.hosts["node1"].iptables("-F", "FORWARD", family="ipv6")
+        site.hosts["node1"].iptables("-P", "FORWARD", "DROP", family="ipv6")
+    run = site.run("explain", source=source, destination="shop/inner").failed("no rule translates the cluster IP")
+    assert "BGPConfiguration" not in run.text and "Narrow" not in run.text
