@@ -7,7 +7,7 @@ minor_changes:
   - Roles - A warning that the summary has is no longer repeated by the task of its module, or in that task's result.
     The warning about a running kube-proxy or Felix appears once for all nodes. Your own tasks keep their warnings.
 bugfixes:
-  - Variables - A list that was typed with brackets or quotes, such as ``-e nodenet_serial=[1,50%]``, is read as that list.
+  - Input - A list that was typed with brackets or quotes, such as ``-e nodenet_serial=[1,50%]``, is read as that list.
     If a space has cut it off, the error says so.
   - Change windows - ``nodenet_plan`` accepts a value or a path that was pasted with its quotes. A text that is too long
     for a path is refused with a short excerpt.

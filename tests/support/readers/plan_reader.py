@@ -44,7 +44,7 @@ class Reader(NamedTuple):
         if colon:
             return connection.port == int(port) and self._has(text, connection.destination)
         address = connection.destination
-        if not self._has(change["destination"], address) and " more" not in change["destination"]:
+        if self._has(change["destination"], address) is False:
             return False
         has_rules = connection.port in self.served.get(address, ()) or address in self.floating
         if has_rules and change["destination"] != address:
@@ -62,19 +62,33 @@ class Reader(NamedTuple):
             return bool(re.search(r"this node|anywhere", text)) or address in re.split(r"[, ]+", text)
         if " more" in text:
             return None
-        result = False
+        answers = []
         # The exceptions of a name reach up to the next name.
-        for part in re.split(r", (?=[a-z])", text):
+        for part in re.split(r", (?=[a-z]+\b(?!:))", text):
             included, _except, excluded = part.replace("all but", "anywhere except").partition(" except ")
-            result |= self._in_list(included, address) and not self._in_list(excluded, address)
-        return result
+            inside, excepted = self._in_list(included, address), self._in_list(excluded, address)
+            answers.append(False if inside is False or excepted else None if None in (inside, excepted) else True)
+        return _any(answers)
 
-    def _in_list(self, text: str, address: str) -> bool:
+    def _in_list(self, text: str, address: str) -> bool | None:
+        return _any([self._in_item(item, address) for item in re.split(", | and ", text)])
+
+    def _in_item(self, item: str, address: str) -> bool | None:
+        if item.startswith("the addresses of"):
+            return None if address in self.served or any(_within(address, one) for one in self.blocked) else False
+        if vague := re.fullmatch(r"(?:most|parts) of (.*)", item):
+            return None if _within(address, vague[1]) else False
+        if "-" in item:
+            first, last = map(ip_address, item.split("-"))
+            return first.version == ip_address(address).version and first <= ip_address(address) <= last
         is_pod, in_pool = _within(address, self.pods), any(_within(address, pool) for pool in self.pools)
         names = {"anywhere": True, "other hosts": True, "any address": True, "pods": is_pod, "outside": not is_pod,
                  "the outside": not in_pool, "this node": False, "localhost": False, "": False}
-        return any(names[item] if item in names else _within(address, item.removeprefix("pods of the pool "))
-                   for item in text.split(", "))
+        return names[item] if item in names else _within(address, item.removeprefix("pods of the pool "))
+
+
+def _any(answers: Collection[bool | None]) -> bool | None:
+    return True if True in answers else None if None in answers else False
 
 
 def _within(address: str, network: str) -> bool:

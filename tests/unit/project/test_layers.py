@@ -33,7 +33,9 @@ _LAYERS = (
     ("stored", "node_state"),
     ("netfilter",),
     ("kept_code",),
-    ("blanks", "code_archive", "finding", "messages", "memo", "option_table", "files", "text_enum"),
+    ("option_table",),
+    ("typed_text",),
+    ("blanks", "code_archive", "finding", "messages", "memo", "files", "text_enum"),
 )
 #: The only import that points up: the table of Felix's options names the fields that snapshots keep.
 _EXCEPTION = ("kept_fields", _INSIDE + "felix.options.PARAMETERS")

@@ -182,6 +182,5 @@ def test_a_reviewed_move_accepts_no_loss_of_the_address(site):
     assert site.is_refused(unshown, "--limit=node1", nodenet_plan="older.json", nodenet_accept="*", **GATE)
     site.way, strict = "apply", {"nodenet_plan": PLAN, "nodenet_strict": True, "nodenet_serial": 1}
     assert site.is_refused(unshown, "--limit=node1", **strict)
-    last_lines = site.write(**strict).failed("old node").stdout.strip().splitlines()[-2:]
-    assert last_lines[0] == f"Floating IP {ADDRESS}: removed from node1, and now on no node of this run."
-    assert site.hosts_with(ADDRESS) == []
+    assert "now on no node" not in site.write(**strict).failed("old node").stdout
+    assert site.hosts_with(ADDRESS) == ["node1"]

@@ -61,7 +61,7 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     assert plan["hosts"]["node3"] == {"kube_nat_chains": ""}
     assert plan["snapshot"]["sha256"] in planned.text
     report = (fleet.folder / ".nodenet/plan.md").read_text()
-    assert report.count("\n## node") == 2
+    assert report.count("\n## node") == 1
     assert "+-A KUBE-SERVICES -d 10.96.0.1/32" in report
     assert planned.stdout.endswith(f"\nReport: {fleet.folder}/.nodenet/plan.html\n")
     assert "+ -A KUBE-SERVICES -d 10.96.0.1/32" in (fleet.folder / ".nodenet/plan.html").read_text()

@@ -41,7 +41,7 @@ def site(fleet, *options, play=None, **variables):
 
 def summaries(run):
     """Return the lines of each summary: the entries, failures and warnings, and the number of nodes."""
-    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:\d+ edits?.*\n)?\d+ nodes?: .*)"
+    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:(?:\d+ edit|changes of the host).*\n)?\d+ nodes?: .*)"
     return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(pattern, run.stdout)]
 
 
@@ -180,7 +180,8 @@ def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
 def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has_a_reason(window):
     set_window(window, ["node2"], node_persistence=True, persistence_units="never", **REFUSES)
     run = site(window.fleet, "--check", "--diff", "--skip-tags=calico_nat", "--limit=node1").ok()
-    assert summaries(run) == [["only the stored configuration changes on node1", "",
+    assert summaries(run) == [["~ node agent: this version is installed node1",
+                               "the stored configuration changes on node1", "", "changes of the host",
                                "1 node: 1 to change, 0 unchanged"]]
     assert "# The last-applied configuration changes" in run.stdout
     assert "the node agent of this version is installed" in run.stdout
