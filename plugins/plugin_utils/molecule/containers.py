@@ -11,10 +11,15 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import ansible.constants as C
+from ansible.utils.display import Display
+
 from ...module_utils.system.unit_texts import HEAL_TIMER
+from ..common.cluster.reduce import reduce_files
 from ..common.files import COLLECTION
 from .checkout import Checkout, read_json
 from .isolation import CONTAINER_FILES, write_json
+from .kept_proxy import stand_in_command, stand_in_options
 from .network import CLIENT_MARK, GATEWAY, GATEWAY_END, gateway_rules, port_of
 from .plan import Plan
 
@@ -22,6 +27,7 @@ from .plan import Plan
 CLIENT_TABLE = 100
 #: Where a container has the package ``module_utils``.
 _CODE = Path("/usr/local/lib/nodenet_utils")
+_EXPORT = "/usr/local/lib/nodenet-export.json.gz"
 _PREPARE_NODE = f"""
 # Without sources, apt updates its cache without a network. With the stamp, Ansible reports no change for that.
 rm -f /etc/apt/sources.list.d/*; : >/etc/apt/sources.list
@@ -64,12 +70,12 @@ class Containers:
         write_json(self._file, {**self._state, "content": content})
 
     def fit(self, plan: Plan) -> bool:
-        """Return whether they exist with the hosts, addresses and packages of a plan."""
+        """Return whether they exist with the hosts, addresses, stand-ins for kube-proxy and packages of a plan."""
         return self._state.get("layout") == self._layout(plan)
 
     def _layout(self, plan: Plan) -> list[Any]:
         packages = self._directory / "packages"
-        return [[node.name for node in plan.nodes], plan.network,
+        return [[node.name for node in plan.nodes], plan.network, list(map(stand_in_options, plan.with_stand_in)),
                 packages.read_text(encoding="utf-8") if packages.is_file() else ""]
 
     def create(self, plan: Plan) -> None:
@@ -99,6 +105,18 @@ class Containers:
             head.run(["podman", "cp", str((COLLECTION / "plugins/module_utils").resolve()),
                       f"{containers[node.name]}:{_CODE}"])
         write_json(self._file, {"containers": containers, "layout": self._layout(plan)})
+
+    def write_proxy_rules(self, plan: Plan, action: str) -> None:
+        """Do what kube-proxy does on the hosts that keep it. ``action``: see ``files/kube_proxy.py``."""
+        head = self._head
+        for node in plan.with_stand_in:
+            export = reduce_files(head.settings.cluster, C.DEFAULT_LOCAL_TMP, Display().vv)
+            container = self.name_of(node.name)
+            head.run(["podman", "cp", export.path, f"{container}:{_EXPORT}"])
+            head.run(["podman", "exec", f"--env=PYTHONPATH={_CODE.parent}", container,
+                      *stand_in_command(node, _EXPORT, action)],
+                     f"{node.host} has node_kube_nat: false, so its container needs kube-proxy's rules. They cannot be "
+                     "written with the export and the variables kube_nat_*")
 
     def destroy(self) -> bool:
         """Remove them, also those of earlier settings. Return whether there were any."""

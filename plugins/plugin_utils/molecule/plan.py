@@ -25,6 +25,7 @@ from .choice import HostChoice, choose_hosts
 from .earlier import EarlierNode, changes_of, unseen_moves, weaker_checks
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
+from .kept_proxy import nodes_with_stand_in
 from .network import GATEWAY, Network
 from .nodes import Node, find_nodes
 from .services import ServiceChecks, choose_services
@@ -50,6 +51,8 @@ class Plan:
     weaker: Sequence[str]
     #: Whether any host refuses losses.
     refuses_losses: bool
+    #: The hosts whose containers get kube-proxy's rules from the scenario.
+    with_stand_in: Sequence[Node]
 
     @property
     def nodes(self) -> list[Node]:
@@ -77,7 +80,8 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     choice = choose_hosts(export, hosts, settings, expected, changes)
     # A host that loses its rules has a container only for the review.
     tested = [node for node in choice.nodes if node.gets_rules or node.host not in changes]
-    network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], checks)
+    with_stand_in = nodes_with_stand_in(export, choice.nodes)
+    network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], with_stand_in, checks)
     add_unsent(expected, tested, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
@@ -89,14 +93,15 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
         if name in side:
             network.add_for_review(name, side[name].pods, side[name].nat_address)
     return Plan(choice, network.describe(), checks, network.places, unseen_moves(earlier, present, names),
-                list(weaker_checks(earlier, present)), _refuses_losses(expected.values()))
+                list(weaker_checks(earlier, present)), _refuses_losses(expected.values()), with_stand_in)
 
 
 def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
     return any(LOSSES in host.node.refused for host in hosts)
 
 
-def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations], checks: Checks) -> Network:
+def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations],
+                with_stand_in: Sequence[Node], checks: Checks) -> Network:
     """Add the checks with packets, and return the network that they need. ``nodes``: all with a container."""
     if not tested:
         raise ScenarioError("there is nothing to test, because no host with a container gets rules")
@@ -105,11 +110,13 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
     network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
     for own in tested:
         own.place_clients(network)
-    _add_services(export, [own.node for own in tested], network, checks, pools)
+    _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)
     for own, calico_checks in zip(tested, calico):
+        # The checks of Services alone would only test the stand-in.
+        first = len(checks.all) if own.node in with_stand_in else 0
         calico_checks.add(network, checks)
         own.add(network, checks)
-        if own.node.host not in {check.host for check in checks.all}:
+        if own.node.host not in {check.host for check in checks.all[first:]}:
             raise ScenarioError("\n".join([f"there is nothing to test on {own.node.host}.", *_left_out(checks)]))
     return network
 
@@ -123,19 +130,21 @@ def _note_other_firewalls(export: Export, network: Network, checks: Checks) -> N
                     f"{check.subject} on {node}")
 
 
-def _add_services(export: Export, nodes: Sequence[Node], network: Network, checks: Checks,
-                  pools: Sequence[str]) -> None:
+def _add_services(export: Export, nodes: Sequence[Node], with_stand_in: Sequence[Node], network: Network,
+                  checks: Checks, pools: Sequence[str]) -> None:
     services = choose_services(export, checks)
     for service in services:
         for endpoint in export.endpoints[name_of(service)]:
             network.add_endpoint(endpoint.address, endpoint.port, endpoint.node)
     for node in nodes:
-        if node.switch("node_kube_nat", True):
-            service_checks = ServiceChecks(export, node, network, checks, pools)
-            for service in services:
-                service_checks.add(service)
-        else:
+        if node in with_stand_in:
+            checks.left_out["the real kube-proxy, for which rules from the export stand in"].add(node.host)
+        elif not node.switch("node_kube_nat", True):
             checks.left_out["Services, because node_kube_nat is false"].add(node.host)
+            continue
+        service_checks = ServiceChecks(export, node, network, checks, pools)
+        for service in services:
+            service_checks.add(service)
 
 
 def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:

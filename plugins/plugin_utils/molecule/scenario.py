@@ -129,6 +129,8 @@ class Scenario:
         """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""
         containers, settings = self._containers, checkout.settings
         containers.note("an unfinished playbook")
+        if _OF_IDEMPOTENCE not in self._skip_tags:
+            containers.write_proxy_rules(self._plan, "write")
         names = {host: containers.name_of(node) for host, node in hosts.items()}
         command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
         # A review within the playbook must offer no pin.
@@ -136,6 +138,8 @@ class Scenario:
         output = checkout.run_playbook(command, variables, _HOW_TO_SKIP if settings.playbook else "")
         if settings.playbook and _OF_IDEMPOTENCE not in self._skip_tags:
             self._refuse_flush(hosts, output)
+        if settings.playbook:
+            containers.write_proxy_rules(self._plan, "restore")
         return output
 
     def _refuse_flush(self, hosts: Mapping[str, str], output: str) -> None:

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
 from support.drivers.proposals import running_pod
+from support.samples import kept_proxy_repository as kept
 from support.samples.user_repository import exported_items
 
 ITEMS = exported_items()
@@ -280,3 +281,43 @@ def test_an_external_name_is_left_out():
             "spec": {"type": "ExternalName"}}
     checks = plan_of({"node_expect": [{"from": "pods", "to": "a/db", "name": "db"}]}, [*ITEMS, name]).checks
     assert not checks.failed and {"expect:db"} in checks.left_out.values()
+
+
+def kept_proxy_plan(items=kept.ITEMS, **variables):
+    return make_plan(items, dict.fromkeys(["node1", "node2"], {**kept.VARIABLES, **variables}), Settings())
+
+
+def test_services_are_checked_on_hosts_that_keep_kube_proxy():
+    plan = kept_proxy_plan()
+    assert {"expectation", "masquerading", "floating IP", "blocked range", "cluster IP from a pod",
+            "load-balancer IP"} <= {check.kind for check in plan.checks.all if check.host == "node2"}
+    assert [node.host for node in plan.with_stand_in] == ["node1", "node2"]
+    assert "  the real kube-proxy, for which rules from the export stand in: node1, node2" in summary(plan)
+    assert not plan.checks.failed
+
+
+def test_an_export_without_services_needs_no_stand_in_for_kube_proxy():
+    plan = kept_proxy_plan([item for item in kept.ITEMS if item["kind"] in ("Node", "Pod")], node_expect=[])
+    assert not plan.with_stand_in
+    assert "  Services, because node_kube_nat is false: node1, node2" in summary(plan)
+
+
+def test_the_stand_in_for_kube_proxy_is_not_enough_to_pass():
+    with pytest.raises(ScenarioError, match="nothing to test on node1"):
+        make_plan(kept.ITEMS, {"node1": {"node_kube_nat": False, **CALICO}}, Settings())
+    assert not kept_proxy_plan(node_calico_nat=False).with_stand_in
+
+
+def test_a_floating_ip_for_a_misspelled_pod_fails():
+    plan = kept_proxy_plan(calico_nat_floating_ip_mappings=[{"external": kept.FLOATING_IP, "endpoint": "mail/smpt-0"}])
+    assert {reason for _check, reason in plan.checks.failed} == {
+        "the export has no running pod mail/smpt-0 with such an address"}
+
+
+@pytest.mark.parametrize("external", [kept.FLOATING_IP, "198.51.100.11"])
+def test_an_expectation_for_a_floating_ip_is_sent_whatever_the_mapping_says(external):
+    plan = kept_proxy_plan(
+        calico_nat_floating_ip_mappings=[{"external": external, "endpoint": "mail/smtp-0"}],
+        node_expect=[{"name": "mail", "from": "outside", "to": f"{kept.FLOATING_IP}:25", "reaches": "mail/smtp-0"}])
+    assert request_of(plan, f"expect:mail: expectation, tcp {kept.FLOATING_IP} 25")["replies_from"] == [
+        "10.244.2.25 25"]
