@@ -1,0 +1,84 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The scenario for nodes that keep kube-proxy, which its containers lack. ``make acceptance`` runs this."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from xml.etree import ElementTree
+
+import pytest
+from support.harness.ci_jobs import commit, git
+from support.samples.kept_proxy_repository import FLOATING_IP, ITEMS, LOAD_BALANCER_IP, VARIABLES
+from support.samples.user_repository import write_files
+
+pytestmark = pytest.mark.timeout(1500)
+
+
+def inventory(**variables):
+    return {"inventory.yml": {"nodes": {"hosts": {"node1": None, "node2": None},
+                                        "vars": {"ansible_user": "admin", **VARIABLES, **variables}}}}
+
+
+def floating_ip(external):
+    return inventory(calico_nat_floating_ip_mappings=[{"external": external, "endpoint": "mail/smtp-0"}])
+
+
+def junit_cases(folder, outcome="testcase"):
+    report = ElementTree.parse(folder / "molecule/nodenet/nodenet-junit.xml")
+    return {case.get("name") for case in report.iter("testcase") if list(case.iter(outcome))}
+
+
+@pytest.fixture
+def molecule(tmp_path):
+    def run(*argv, succeeds=True, **environment):
+        done = subprocess.run(argv, cwd=tmp_path, env={**os.environ, "NO_COLOR": "1", **environment}, text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        print(done.stdout)
+        assert (done.returncode == 0) == succeeds, argv
+        return done.stdout
+
+    def step(name, **options):
+        return run("molecule", name, "-s", "nodenet", "--no-command-borders", **options)
+
+    write_files(tmp_path, {"cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": ITEMS}),
+                           **inventory()})
+    run("ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init")
+    yield step
+    step("destroy")
+
+
+def test_the_scenario_passes_until_the_floating_ip_takes_the_address_of_a_service(molecule, tmp_path):
+    molecule("converge")
+    molecule("idempotence")
+    assert "the real kube-proxy, for which rules from the export stand in: node1, node2" in molecule("verify")
+    passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
+    assert f"node2: {FLOATING_IP}: floating IP, tcp {FLOATING_IP} 8080" in passed
+    for part in ("expectation, udp 10.96.0.10 53", "masquerading", "blocked range", "load-balancer IP"):
+        assert {name.partition(":")[0] for name in passed if part in name} == {"node1", "node2"}, part
+
+    write_files(tmp_path, floating_ip(LOAD_BALANCER_IP))
+    molecule("converge")
+    assert "a rule leads default/web to 10.244.2.25" in molecule("verify", succeeds=False)
+    assert junit_cases(tmp_path, "failure") == {f"node2: default/web: load-balancer IP, tcp {LOAD_BALANCER_IP} 80"}
+
+
+@pytest.mark.parametrize(("added", "passes", "texts"), [
+    ("10.96.0.10", False, ["The review refuses this change", "kube-dns"]),
+    ("198.51.100.11", True, ["The review has found no loss"])], ids=["harmful", "harmless"])
+def test_a_review_sees_the_services_after_a_firewall_has_flushed_them(molecule, tmp_path, added, passes, texts):
+    write_files(tmp_path, {
+        "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], "pre_tasks": [
+            {"shell": "iptables -t nat -F && touch /etc/flushed", "args": {"creates": "/etc/flushed"}}]}],
+        "molecule/nodenet/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
+                                          "playbook": "site.yml", "hosts": ["node2"]}})
+    git(tmp_path, "init", "--quiet")
+    commit(tmp_path)
+    mappings = [{"external": address, "endpoint": "mail/smtp-0"} for address in (FLOATING_IP, added)]
+    write_files(tmp_path, inventory(calico_nat_floating_ip_mappings=mappings))
+    molecule("converge", succeeds=passes, NODENET_BASE="HEAD")
+    for text in texts:
+        assert text in (tmp_path / "molecule/nodenet/review.md").read_text()
