@@ -38,8 +38,8 @@ _UPGRADE_TIME, _RESTART_TIME = 15.0, 5.0
 _RETRY_SECONDS = 0.1
 #: The name of kube-proxy's nftables table. Importing it would make each Calico module load kube-proxy's code.
 _PROXY_TABLE = "kube-proxy"
-_CONSEQUENCE = ("So this run uses the objects of the controller, whose endpoints may be older than those of the "
-                "node's rules")
+_CONSEQUENCE = ("So this run uses the objects of the controller, whose pods and endpoints may be older than those of "
+                "the node's rules")
 _HOW_TO_UPDATE = "For newer ones, repair nodenet-follow, or let metal.nodenet.apply read the cluster from the API"
 
 

@@ -37,11 +37,15 @@ def read_follower(node: NodeState, path: str) -> FollowerHealth | None:
     """Return the value of the part ``FOLLOWER``. ``path``: the state directory. A fault delays this by some seconds."""
     try:
         state_dir = StateDir(node_path(path))
-        if not is_followed_node(state_dir) or node.programs(PROXY_PROGRAMS):
+        if not is_followed_node(state_dir):
             return None
+        has_proxy = bool(node.programs(PROXY_PROGRAMS))
         modules = {applied.module for applied in configurations_in_force(state_dir) if follows_cluster(applied)}
     except NetfilterError:
         # The run that reads the last-applied configuration reports a damaged state directory.
+        return None
+    if has_proxy and (not modules or _PROXY in modules):
+        # During a handover, the follower waits for the end of kube-proxy.
         return None
     if not modules:
         return FollowerHealth(FollowerFault.IDLE if _is_running() else FollowerFault.STOPPED)

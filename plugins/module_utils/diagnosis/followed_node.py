@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The words for a node on which nodenet-follow runs instead of kube-proxy."""
+"""The words for a node on which nodenet-follow runs, instead of kube-proxy or beside it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ _TEXTS = {
     FollowerFault.STOPPED: ("does not run", _START),
     FollowerFault.KILLED: ("was killed or has crashed", _START),
     FollowerFault.IDLE: ("has nothing to follow",
-                         "Run metal.nodenet.apply with the cluster's objects. That configures nodenet-follow"),
+                         "Write Services or floating IPs from the cluster's objects, with the role node or "
+                         "metal.nodenet.apply. That configures nodenet-follow"),
     FollowerFault.OUTDATED: ("has outdated objects",
                              f"Check that nodenet-follow reaches the API server with a valid token. {_READ_LOG}"),
     FollowerFault.FAILING: ("cannot update the rules", f"Remove the cause that nodenet-follow names. {_READ_LOG}"),

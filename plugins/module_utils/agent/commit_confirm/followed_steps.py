@@ -125,7 +125,10 @@ def idle_warnings(state_dir: StateDir, restored: Configuration | None, has_proxy
         new = _newest_configuration(state_dir, SERVICE_MODULE)
         if new is None or not follows_cluster(new):
             return []
-    advice = "Apply again before you stop kube-proxy" if has_proxy else "Start kube-proxy, or apply again"
+    if has_proxy:
+        advice = "Apply again before you stop kube-proxy, or set node_kube_nat: false to keep it"
+    else:
+        advice = "Start kube-proxy, or apply again"
     return ["after the rollback, nodenet-follow has no options for Services, so it neither updates their rules nor "
             f"answers their health checks. {advice}"]
 

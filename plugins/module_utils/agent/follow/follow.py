@@ -96,7 +96,7 @@ class _Follower:
         self._updaters: dict[str, ModuleUpdater] = {}
         self._statistics = Statistics(self._store, 2 * options.sync_period, self._count_rules)
         servers = HttpServers(log)
-        self._handover = PortHandover(servers, log, self._store.request_update)
+        self._handover = PortHandover(servers, log, self._store.request_update, self._follows_services)
         self._handover.check()
         self._health_checks = HealthChecks(servers, lambda: self._statistics.healthy)
         self._serve(servers, options.healthz_bind_address, self._statistics.health)
@@ -128,7 +128,8 @@ class _Follower:
         self._answer_for_rules(configurations)
         self._share_objects()
         if not self._store.collections:
-            self._log("warning: there is nothing to follow. Apply the rules from a cluster file with remember: true")
+            self._log("warning: there is nothing to follow. Write Services, or floating IPs that name their pods, from "
+                      "a cluster file with the role node, with apply, or with remember: true")
         notify("READY=1")
         while not self._stopped.is_set():
             self._wait()
@@ -154,13 +155,23 @@ class _Follower:
             write_runtime_file(name, {})
         self._log("stopped. The rules stay as they are")
 
+    def _follows_services(self) -> bool:
+        """Return whether the node has options for Services. If that is unknown, it may have them."""
+        try:
+            return _followed_proxy(configurations_in_force(self._state_dir)) is not None
+        except NetfilterError:
+            return True
+
     def _notice_proxy(self) -> None:
         had_proxy, self._has_proxy = self._has_proxy, self._handover.is_running
         if self._has_proxy:
             self._in_force.leave_to_proxy(KUBE_PROXY)
         if had_proxy != self._has_proxy:
             with suppress(NetfilterError):
-                self._followed.leave_to_proxy(configurations_in_force(self._state_dir))
+                configurations = configurations_in_force(self._state_dir)
+                # kube-proxy writes none of the rules of a follower that has only those of Calico.
+                if _followed_proxy(configurations) or not any(map(follows_cluster, configurations)):
+                    self._followed.leave_to_proxy(configurations)
         if had_proxy and not self._has_proxy:
             # Take over at once, and read what it has left.
             self._updaters.pop(KUBE_PROXY, None)
@@ -234,7 +245,9 @@ class _Follower:
     def _set_sysctls(self) -> None:
         with suppress(NetfilterError):
             proxy = _followed_proxy(configurations_in_force(self._state_dir))
-            self._conntrack.apply(proxy.params or {} if proxy else {})
+            # Without options for Services, the configuration of a running kube-proxy is unknown, and its values stay.
+            if proxy or not self._handover.is_running:
+                self._conntrack.apply(proxy.params or {} if proxy else {})
 
     def _has_other_run(self) -> bool:
         """Return whether another program of the collection may have written rules since the last update."""

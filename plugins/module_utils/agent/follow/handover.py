@@ -33,8 +33,11 @@ _MOST_NEW = 1000
 class PortHandover:
     """Keeps the ports that kube-proxy needs closed while it runs."""
 
-    def __init__(self, servers: HttpServers, log: Callable[[str], None], on_change: Callable[[], None]) -> None:
+    def __init__(self, servers: HttpServers, log: Callable[[str], None], on_change: Callable[[], None],
+                 follows_services: Callable[[], bool]) -> None:
+        """``follows_services``: returns whether the follower writes the rules of Services in place of kube-proxy."""
         self._servers, self._log, self._on_change = servers, log, on_change
+        self._follows_services = follows_services
         self._proxy_pids: list[int] = []
         #: Whether kube-proxy runs.
         self.is_running = False
@@ -62,6 +65,15 @@ class PortHandover:
         if bool(proxies) != self.is_running:
             self.is_running = bool(proxies)
             self._servers.leave_to_proxy(self.is_running)
-            self._log(f"warning: {describe(proxies)}. It gets the ports for health checks and metrics" if proxies
-                      else "kube-proxy has ended. The ports for health checks and metrics are served again")
             self._on_change()
+            self._log(self._describe_start(describe(proxies)) if proxies else self._describe_end())
+
+    def _describe_start(self, proxy_runs: str) -> str:
+        if self._follows_services():
+            return f"warning: {proxy_runs}. It gets the ports for health checks and metrics"
+        return f"{proxy_runs}, and keeps the Services. It gets the ports for health checks and metrics"
+
+    def _describe_end(self) -> str:
+        if self._follows_services():
+            return "kube-proxy has ended. The ports for health checks and metrics are served again"
+        return "kube-proxy has ended. This node has no options for Services, so nothing updates their rules meanwhile"

@@ -28,6 +28,7 @@ AGENT_GONE = Code(
 AGENTS_TOPIC = "agents"
 _PROXY = "kube-proxy"
 _CONSEQUENCE = "so the node no longer follows changes of the cluster"
+_CONSEQUENCE_FOR_CALICO = "so floating IPs and Calico's other rules no longer follow changes of the cluster"
 
 
 def agent_gone(title: str) -> Finding:
@@ -39,7 +40,8 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     yield from (cause.finding() for cause in _readiness(view))
     follower = view.state.read(FOLLOWER)
     if follower and follower.fault != FollowerFault.NONE:
-        finding = AGENT_GONE.finding(f"{describe_follower(follower)}, {_CONSEQUENCE}")
+        consequence = _CONSEQUENCE if follower.replaces_proxy else _CONSEQUENCE_FOR_CALICO
+        finding = AGENT_GONE.finding(f"{describe_follower(follower)}, {consequence}")
         yield finding._replace(fix=fix_for_follower(follower))
     if not view.state.has(AGENTS):
         return

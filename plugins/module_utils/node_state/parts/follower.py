@@ -26,7 +26,7 @@ class FollowerFault(TextEnum):
 
 
 class FollowerHealth(NamedTuple):
-    """The follower of a node on which kube-proxy does not run."""
+    """The follower of a node, in place of kube-proxy or beside it."""
 
     fault: FollowerFault = FollowerFault.NONE
     #: The follower's own words, such as ``Service: 401 Unauthorized``.
@@ -35,7 +35,7 @@ class FollowerHealth(NamedTuple):
     replaces_proxy: bool = True
 
 
-#: None if the role ``follow`` is not installed, if kube-proxy runs, or if that is unknown.
+#: None if the role ``follow`` is not installed, if it waits for the end of kube-proxy, or if that is unknown.
 FOLLOWER: Part[FollowerHealth | None] = Part(
     "follower", "status of nodenet-follow", read=None, unknown=None,
     from_json=lambda fields: FollowerHealth(FollowerFault(fields[0]), *fields[1:]) if fields else None)
