@@ -35,6 +35,7 @@ nav:
   - Contents: README.md
   - Guide:
       - Install and begin: overview.md
+      - Keep kube-proxy: guide/keep-kube-proxy.md
       - Modules: guide/modules.md
       - The role: guide/role.md
       - Review a change: guide/review.md

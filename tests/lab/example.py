@@ -21,13 +21,18 @@ SITE = "../nodes"
 def save_readme_files(lab: Lab) -> None:
     """Export the cluster and save the files, as the README does, for three nodes."""
     export, _check, _write = readme.COMMANDS
+    save_files(lab, export, readme.FILES)
+
+
+def save_files(lab: Lab, export: str, files: dict[str, str]) -> None:
+    """Run the commands that export the cluster, and save the files of a page for three nodes."""
     dns = [service("kube-dns", clusterIP="10.96.0.53"), endpoint_slice("10.244.2.10", service_name="kube-dns")]
     lab.api.put(*({**item, "metadata": {**item["metadata"], "namespace": "kube-system"}} for item in dns))
     lab.exec("ctl", "bash", "-ec", export)
     # The nodes have no DNS names and no systemd, and cannot install packages.
     of_lab = {"group_vars/all.yml": "{follow_service_manager: none, node_prerequisites: false, "
                                     "ansible_pipelining: true, ansible_host: '192.0.2.1{{ inventory_hostname[-1] }}'}"}
-    for name, text in {**readme.FILES, **of_lab}.items():
+    for name, text in {**files, **of_lab}.items():
         lab.ctl.write(f"{SITE}/{name}", text.replace("node2: }", "node2: , node3: }"))
 
 

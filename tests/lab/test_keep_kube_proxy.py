@@ -1,0 +1,270 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs docs/guide/keep-kube-proxy.md as written, while clients connect to a Service through each node.
+
+kube-proxy is in iptables mode on node1 (nft) and node2 (legacy), and in nftables mode on node3. Each test continues the
+one before it, as the sections of the page do. The lab has neither a kubelet nor systemd, so the tests take their place.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+import pytest
+from lab import readme
+from lab.cluster import Lab
+from lab.example import SITE, move_web1, replace_pod, save_files, start_clients, start_old_pod
+from lab.network import NUMBERS, node_address
+from lab.objects import SERVER_PORT
+from support.harness.manual_page import PageBlock, blocks_of, matches
+from support.harness.playbooks import PlaybookRun
+from support.harness.waiting import wait_until
+from support.packets.traffic import request, run_server
+
+pytestmark = pytest.mark.spoils_lab
+
+_PAGE = (readme.TOP / "docs/guide/keep-kube-proxy.md").read_text(encoding="utf-8")
+_STATE = "/var/lib/nodenet"
+_FLOATING_IP, _SECOND_FLOATING_IP = "198.51.100.10", "198.51.100.11"
+_OUTSIDE = "192.0.2.50"
+_TIMEOUT = "net.netfilter.nf_conntrack_tcp_timeout_established"
+
+
+def _section(heading: str) -> list[PageBlock]:
+    blocks = blocks_of(_PAGE.partition(f"\n## {heading}\n")[2].partition("\n## ")[0])
+    assert blocks, f"the page has no examples under {heading}"
+    return blocks
+
+
+def _type(lab: Lab, commands: str) -> PlaybookRun:
+    done = lab.ctl.run("env", "-C", SITE, "bash", "-ec", commands)
+    print(f"$ {commands.strip()}\n{done.stdout[-6000:]}{done.stderr}")
+    return PlaybookRun(done.returncode, done.stdout, done.stderr)
+
+
+def _run(lab: Lab, blocks: list[PageBlock]) -> list[PlaybookRun]:
+    """Save the files, type the commands, and compare their exit codes and outputs with the page."""
+    runs: list[PlaybookRun] = []
+    for block in blocks:
+        if block.kind == "file":
+            lab.ctl.write(f"{SITE}/{block.argument}", block.text)
+        elif block.kind == "output":
+            assert matches(block.text, runs[-1].stdout), runs[-1].stdout
+        else:
+            run = _type(lab, block.text)
+            runs.append(run.failed() if block.argument == "fails" else run.ok())
+    return runs
+
+
+@contextmanager
+def _edited(lab: Lab, old: str, new: str) -> Iterator[None]:
+    """Change the inventory during a block."""
+    path = f"{SITE}/inventory.yml"
+    inventory = lab.exec("ctl", "cat", path)
+    assert old in inventory
+    lab.ctl.write(path, inventory.replace(old, new))
+    try:
+        yield
+    finally:
+        lab.ctl.write(path, inventory)
+
+
+@contextmanager
+def _without_lost_connections(lab: Lab) -> Iterator[None]:
+    with ExitStack() as cleanup:
+        clients = start_clients(lab, cleanup)
+        yield
+        results = [client.stop() for client in clients]
+    print(results)
+    assert all(succeeded and not failed for succeeded, failed, _errors in results), results
+
+
+def _add_pod(lab: Lab, name: str, number: int, address: str) -> None:
+    lab.kubectl("-n", "mail", "run", name, "--image=none",
+                "--overrides", json.dumps({"spec": {"nodeName": f"node{number}"}}))
+    lab.kubectl("-n", "mail", "patch", "pod", name, "--subresource=status",
+                "-p", json.dumps({"status": {"phase": "Running", "podIP": address}}))
+
+
+def _start_smtp(lab: Lab, number: int) -> None:
+    """Create the pod of the floating IP on a node, and add the page's route. That node's server answers for it."""
+    lab.kubectl("-n", "mail", "delete", "pod", "smtp-0", "--force", "--ignore-not-found")
+    for other in NUMBERS:
+        lab.exec(f"server{other}", "ip", "address", "flush", "to", f"10.244.{other}.30/32")
+    lab.exec(f"server{number}", "ip", "address", "add", f"10.244.{number}.30/32", "dev", "eth0")
+    _add_pod(lab, "smtp-0", number, f"10.244.{number}.30")
+    [route] = re.findall(r"(?m)^ip route .*", _PAGE)
+    lab.exec("client", *route.replace(node_address(1), node_address(number)).split())
+
+
+def _wait_for_smtp(lab: Lab, number: int) -> None:
+    lab.wait_for_reply(f"server{number}", "client", _FLOATING_IP, SERVER_PORT)
+    wait_until(lambda: _nodes_with_rule(lab, _FLOATING_IP) == [f"node{number}"], "no other node has the floating IP")
+
+
+def _nodes_with_rule(lab: Lab, text: str) -> list[str]:
+    return [name for name, rules in _rules(lab, "cali").items() if any(text in rule for rule in rules)]
+
+
+def _rules(lab: Lab, word: str) -> dict[str, list[str]]:
+    """Return the rules of iptables that have a word, by node."""
+    return {name: re.findall(rf"(?m)^-A .*{word}.*", node.exec("sh", "-ec", "iptables-save; ip6tables-save"))
+            for name, node in lab.nodes.items()}
+
+
+def _proxy_rules(lab: Lab) -> object:
+    return _rules(lab, "KUBE-"), lab.exec("node3", "nft", "--stateless", "list", "table", "ip", "kube-proxy")
+
+
+def _assert_masquerading(lab: Lab) -> None:
+    with run_server(lab.network["client"], "outside", SERVER_PORT):
+        replies = [request(lab.network[f"pod{number}"], "tcp", _OUTSIDE, SERVER_PORT, seconds=9) for number in NUMBERS]
+    assert [reply and reply.client for reply in replies] == list(map(node_address, NUMBERS))
+
+
+def _stop_follower(lab: Lab, name: str, followers: dict[str, str]) -> None:
+    pid = followers.pop(name)
+    lab.exec(name, "kill", pid)
+    wait_until(lambda: not lab.nodes[name].is_running(pid), f"the follower of {name} has ended")
+
+
+@pytest.fixture(scope="module")
+def followers() -> dict[str, str]:
+    """The process ids of the running followers, by node. They end with the lab."""
+    return {}
+
+
+def test_review_and_write(lab: Lab) -> None:
+    lab.kubectl("create", "namespace", "mail")
+    wait_until(lambda: lab.kubectl("-n", "mail", "get", "serviceaccounts", "-o", "name"), "pods can be created")
+    for number in NUMBERS:
+        _add_pod(lab, f"client-{number}", number, f"10.244.{number}.20")
+        lab.nodes[f"node{number}"].add_pod(lab.network[f"pod{number}"])
+    _start_smtp(lab, 1)
+    export, site, inventory, *commands = _section("Review and write")
+    save_files(lab, export.text, {block.argument: block.text for block in (site, inventory)})
+    with _without_lost_connections(lab):
+        _reviewed, written = _run(lab, commands)
+    _wait_for_smtp(lab, 1)
+    _assert_masquerading(lab)
+    assert _nodes_with_rule(lab, "cali-cidr-block -d 10.96.0.0/12") == list(lab.nodes)
+    assert "1 works" in written.flat and "metal.nodenet.rollback" in written.flat
+
+
+def test_the_nightly_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab: Lab) -> None:
+    with ExitStack() as old_server:
+        start_old_pod(lab, old_server)
+        with _without_lost_connections(lab):
+            for proxy in lab.proxies.values():
+                proxy.start()
+            replace_pod(lab, old_server)
+            _start_smtp(lab, 3)
+            _run(lab, _section("Run every night"))
+    _wait_for_smtp(lab, 3)
+
+
+def test_a_harmful_edit_fails_the_nightly_run(lab: Lab) -> None:
+    [nightly] = _section("Run every night")
+    rules = _rules(lab, "cali")
+    with _without_lost_connections(lab), _edited(lab, "[10.96.0.0/12]", "[10.96.0.0/12, 10.244.0.0/16]"):
+        _type(lab, nightly.text).failed("LOSS", "blocked range 10.244.0.0/16")
+    assert _rules(lab, "cali") == rules
+
+
+def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab) -> None:
+    [audit], [restart] = _section("Audit"), _section("After a flush")
+    flushed = {"node1": 1, "node3": 3}
+    for name, number in flushed.items():
+        # It could notice the flush before the audit does.
+        lab.proxies[name].freeze()
+        lab.exec(name, "nft", "flush", "ruleset")
+        lab.exec(name, "python3", f"{_STATE}/agent/nodenet.pyz", "heal")
+        assert lab.probe(f"pod{number}", "10.96.0.81", 80) is None
+    _wait_for_smtp(lab, 3)
+    _assert_masquerading(lab)
+    failed = _type(lab, audit.text)
+
+    for name in flushed:
+        _type(lab, restart.text.replace("node1", name)).ok()
+        lab.proxies[name].start()
+    move_web1(lab, 1)
+    lab.wait_until_delivering()
+    with _without_lost_connections(lab):
+        [passed] = _run(lab, [audit])
+    assert "3 nodes: 3 ok" in passed.stdout
+    failed.failed("3 nodes: 1 ok", "kube-proxy")
+
+
+def test_the_follower_moves_the_floating_ip_and_leaves_the_rest_to_kube_proxy(
+        lab: Lab, followers: dict[str, str]) -> None:
+    with _without_lost_connections(lab):
+        [installed] = _run(lab, _section("When you need the follower"))
+        command = re.findall(r"Start or restart: (/.* follow)", installed.stdout)[0].split()
+        for name, node in lab.nodes.items():
+            # As if kube-proxy's configuration had this value.
+            node.exec("sysctl", f"{_TIMEOUT}=7200")
+            followers[name] = node.start("follow", *command)
+        for number in (2, 1):
+            _start_smtp(lab, number)
+            _wait_for_smtp(lab, number)
+        logs = "".join((lab.ctl.folder / f"{name}-follow.log").read_text() for name in lab.nodes)
+        print(logs)
+        timeouts = [node.exec("sysctl", "-n", _TIMEOUT) for node in lab.nodes.values()]
+        for proxy in lab.proxies.values():
+            proxy.start()
+        move_web1(lab, 2)
+    assert timeouts == ["7200\n"] * 3
+    assert "keeps the Services" in logs and "warning: kube-proxy" not in logs
+
+
+def test_the_undo_takes_back_an_edit_but_not_a_move(lab: Lab) -> None:
+    first = f"- {{external: {_FLOATING_IP}, endpoint: mail/smtp-0}}"
+    with _without_lost_connections(lab):
+        with _edited(lab, first, f"{first}\n      {first.replace(_FLOATING_IP, _SECOND_FLOATING_IP)}"):
+            _run(lab, _section("Run every night"))
+        assert _nodes_with_rule(lab, _SECOND_FLOATING_IP) == ["node1"]
+        _start_smtp(lab, 2)
+        _wait_for_smtp(lab, 2)
+        move_web1(lab, 3)
+        rules = _proxy_rules(lab)
+        _run(lab, _section("Undo"))
+    assert not _nodes_with_rule(lab, _SECOND_FLOATING_IP)
+    _wait_for_smtp(lab, 2)
+    assert _proxy_rules(lab) == rules
+
+
+def test_the_audit_warns_only_about_the_follower_that_has_stopped(lab: Lab, followers: dict[str, str]) -> None:
+    _stop_follower(lab, "node1", followers)
+    with _without_lost_connections(lab):
+        [audited] = _run(lab, _section("Audit"))
+    assert "3 nodes: 3 ok" in audited.stdout
+    assert "nodenet-follow does not run, so floating IPs" in audited.flat
+    report = json.loads(lab.exec("ctl", "cat", f"{SITE}/reports/verify.json"))
+    assert [finding["nodes"] for finding in report["findings"] if finding["code"] == "agent-gone"] == [["node1"]]
+
+
+def test_remove_leaves_the_services(lab: Lab, followers: dict[str, str]) -> None:
+    for name in list(followers):
+        _stop_follower(lab, name, followers)
+    rules = _proxy_rules(lab)
+    with _without_lost_connections(lab):
+        refused, _removed = _run(lab, _section("Remove"))
+        assert _proxy_rules(lab) == rules
+        move_web1(lab, 1)
+    assert "LOSS" in refused.stdout and "default/web1" not in refused.stdout
+    assert not _nodes_with_rule(lab, "cali")
+    assert all(node.run("test", "-e", _STATE).returncode for node in lab.nodes.values())
+
+
+def test_the_single_task_needs_the_route(lab: Lab) -> None:
+    # The last export has the pod on this node.
+    _start_smtp(lab, 1)
+    with _without_lost_connections(lab):
+        _run(lab, _section("A floating IP as a single task"))
+    _wait_for_smtp(lab, 1)
+    lab.exec("client", "ip", "route", "delete", _FLOATING_IP)
+    assert not lab.probe("client", _FLOATING_IP, SERVER_PORT)
