@@ -17,12 +17,13 @@ from ..felix.detect.backend import felix_backend
 from ..felix.detect.families import WITHOUT_IPV6, has_ipv6_pool
 from ..felix.module import other_agents
 from ..felix.names import TABLE
-from ..felix.options import CalicoOptions
+from ..felix.options import APPEND, CalicoOptions
 from ..finding import Finding
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS
-from ..netfilter.model import IPV4, IPV6
+from ..netfilter.model import IPV4, IPV6, Table
 from ..netfilter.nftables.model import NFT_FAMILIES
+from ..netfilter.rules.text import target_of
 from ..node_state.state import NodeState
 from ..reconcile.backends import audit_context, shared_families
 from ..reconcile.context import RunContext
@@ -31,6 +32,9 @@ from ..reconcile.origin import Origin
 from ..reconcile.states import ModuleOptions
 
 _CHAINS = ("cali-",)
+#: The chains to which kube-proxy jumps from the top of built-in chains.
+_PROXY_TARGETS = frozenset(("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-NODEPORTS", "KUBE-FORWARD",
+                            "KUBE-FIREWALL", "KUBE-PROXY-FIREWALL"))
 
 
 def calico_context(options: ModuleOptions, tables: Sequence[str], node: NodeState,
@@ -86,6 +90,29 @@ def without_unused_ipv6(detection: Detection[Any], node: NodeState) -> Detection
         return detection
     return replace(detection, params=replace(params, families=[IPV4]), detected={
         **detected, "families": WITHOUT_IPV6._asdict()})
+
+
+def below_kube_proxy(detection: Detection[Any], context: RunContext) -> Detection[Any]:
+    """Return a detection that accepts Calico's jumps where they are, if only those of kube-proxy are above them.
+
+    After a reboot or a flush, the node agent writes first, and kube-proxy then inserts its jumps at the top.
+    """
+    params = detection.params
+    if not isinstance(params, CalicoOptions) or params.nftables:
+        return detection
+    targets = {target for rules in context.rules_to_remove() for table in rules.dump.tables.values()
+               for target in _targets_above_calico(table)}
+    if targets and targets <= _PROXY_TARGETS:
+        return replace(detection, params=replace(params, insert_mode=APPEND))
+    return detection
+
+
+def _targets_above_calico(table: Table) -> Iterator[str]:
+    """Yield the target of each rule above a jump to Calico's chains. The jump in POSTROUTING belongs at the end."""
+    for chain in table.policies.keys() - {"POSTROUTING"}:
+        targets = [target_of(rule) for rule in table.chains.get(chain, ())]
+        if f"cali-{chain}" in targets:
+            yield from targets[:targets.index(f"cali-{chain}")]
 
 
 def _has_rules(node: NodeState, family: str, options: CalicoOptions) -> bool:

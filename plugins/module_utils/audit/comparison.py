@@ -33,7 +33,7 @@ from ..reconcile.owner import running_owners
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
-from .calico import calico_context, expects_calico, old_chains, without_unused_ipv6
+from .calico import below_kube_proxy, calico_context, expects_calico, old_chains, without_unused_ipv6
 from .services import ServiceComparison
 from .window import States
 
@@ -134,8 +134,7 @@ class Comparison(NamedTuple):
         detection: Detection[Any] = with_checked_kinds(self.module, self.detect(context), context)
         if isinstance(detection.params, CalicoOptions) and not detection.params.nftables:
             warnings += old_chains(self.params, node, self.objects or ())
-        if not is_managed:
-            detection = without_unused_ipv6(detection, node)
+        detection = below_kube_proxy(detection, context) if is_managed else without_unused_ipv6(detection, node)
         services = ServiceComparison(detection, changing, context) if self.compares_services else None
         build = partial(self.module.build, detection.params, detection.objects, context)
         result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
