@@ -196,7 +196,7 @@ def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab) -
     with _without_lost_connections(lab):
         [passed] = _run(lab, [audit])
     assert "3 nodes: 3 ok" in passed.stdout
-    failed.failed("3 nodes: 1 ok", "kube-proxy")
+    failed.failed("3 nodes: 1 ok", "Restart kube-proxy")
 
 
 def test_the_follower_moves_the_floating_ip_and_leaves_the_rest_to_kube_proxy(
@@ -261,10 +261,8 @@ def test_remove_leaves_the_services(lab: Lab, followers: dict[str, str]) -> None
 
 
 def test_the_single_task_needs_the_route(lab: Lab) -> None:
-    # The last export has the pod on this node.
-    _start_smtp(lab, 1)
     with _without_lost_connections(lab):
         _run(lab, _section("A floating IP as a single task"))
-    _wait_for_smtp(lab, 1)
+    _wait_for_smtp(lab, 2)
     lab.exec("client", "ip", "route", "delete", _FLOATING_IP)
     assert not lab.probe("client", _FLOATING_IP, SERVER_PORT)
