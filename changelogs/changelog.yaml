@@ -1356,7 +1356,132 @@ releases:
     release_date: '2027-01-03'
   0.12.0:
     changes:
+      breaking_changes:
+        - Change windows - A node whose packages, sysctls, files, units or agent would
+          change counts as changing, also for ``nodenet_fail_on``. A pinned run stops
+          for such a change that its plan did not show. ``plan.json`` has format 11,
+          and older plans pin as before.
+        - Change windows - After a refusal, or a batch that is not confirmed, no later
+          play or role of the same command writes, also if the play has rescued or
+          ignored the failure. To try again, start a new command.
+        - Change windows - No node of a batch of ``apply`` is written or confirmed
+          if another one has failed. Before, that held only with ``node_probe_expectations``.
+          Leave out a node that is down with ``--limit``.
+        - Change windows - With ``node_probe_expectations``, ``--check`` fails if
+          the real run would refuse to write, as with the strategy ``free``.
+        - Change windows - ``remove`` no longer fails beside a running kube-proxy
+          or Felix. It takes the collection's files and units, and leaves the rules
+          to that program. To remove the rules, too, stop the program or set ``node_takeover``.
+        - Change windows - ``rollback``, and ``commit_guard`` with ``state=rolled_back``,
+          no longer restore the rules of a running kube-proxy or Felix. They put dead
+          endpoints into its tables. To restore these rules anyway, run the playbook
+          with ``-e node_takeover=true``, or give the module ``takeover=true``.
+        - Diagnosis - A node is ``broken`` if a floating IP leads to one of its addresses
+          that no pod has.
+        - Diagnosis - With ``node_kube_nat`` set to false, an audit still compares
+          the rules of a running kube-proxy, so it can now fail for them.
+        - Roles - A batch that is not confirmed ends the play for all hosts, so their
+          handlers do not run. Put ``flush_handlers`` before the role. If you remove
+          ``serial``, a drain in ``pre_tasks`` covers all nodes at once.
+      bugfixes:
+        - Change windows - A change of ``ipMode`` from ``VIP`` to ``Proxy`` is no
+          loss if the Service has a node port. An expectation with ``frontend=load_balancer``
+          then checks that port.
+        - Change windows - A floating IP could end on no node if its new node failed.
+        - Change windows - A line below a pool states only effects that the traces
+          have found.
+        - Change windows - A node that was interrupted during its write was reported
+          as not reached.
+        - Change windows - A rollback restores no rules of a module that has only
+          stored its configuration.
+        - Change windows - A run that only sets sysctls offers no undo, and a ``rollback``
+          without an id does not pass over it.
+        - Change windows - A run that only stores newer objects no longer takes away
+          the rollback of the last change.
+        - Change windows - A stale pin is reported as refused, in the role as in ``apply``.
+        - Change windows - An expectation counted as met although a floating IP had
+          taken the cluster IP of its Service.
+        - Change windows - Expectations were traced with the new sysctls although
+          tags had left out the prerequisites.
+        - Change windows - For an expectation, a pod in the network of its node is
+          found again if only an endpoint names it.
+        - Change windows - In nftables mode, a review sees that an external IP on
+          the node's address replaces a node port.
+        - Change windows - It is a loss if a floating IP or a Service takes an address
+          and port that another one still has, or if a new floating IP has the address
+          of another node.
+        - Change windows - The printed undo command of the role contacts only the
+          hosts that the run has written. It repeats the state directory and the login
+          if the play sets them.
+        - Change windows - ``apply`` could run a file from the working directory,
+          such as ``probes.yml``, instead of its own tasks.
+        - Change windows - ``nodenet_plan`` accepts a value or a path that was pasted
+          with its quotes. A text that is too long for a path is refused with a short
+          excerpt.
+        - Diagnosis - Advice named a BGPConfiguration that the cluster did not have.
+        - Diagnosis - An audit did not warn about a stopped follower beside kube-proxy.
+        - Diagnosis - An audit reported a difference if kube-proxy had put its jumps
+          above Calico's, as after a flush.
+        - Diagnosis - ``explain`` blamed a blocked range or a firewall's policy if
+          the rule of a Service was missing.
+        - Follow - A follower that only moves floating IPs overwrote the timeouts
+          of connection tracking that kube-proxy had set.
+        - Input - A list that was typed with brackets or quotes, such as ``-e nodenet_serial=[1,50%]``,
+          is read as that list. If a space has cut it off, the error says so.
+        - Molecule - An expectation to a Service no longer fails on a host that keeps
+          kube-proxy.
+        - Roles - A second use of the role in one command took the undo command out
+          of the result.
+        - Roles - An export that one node had found to be partial or old was still
+          written on the other nodes.
+      minor_changes:
+        - Change windows - A review names a range and its exceptions, such as ``10.96.0.0/12
+          except the addresses of Services``, instead of its fragments. Plans and
+          accepted names stay valid, because the new result ``traffic.changes.key_texts``
+          has the texts that identify such a change.
+        - Change windows - A review that finds kube-proxy running says how to keep
+          it, and how to replace it. The guide has a page for nodes that keep it.
+        - Change windows - If no connection has worked on the canary before its write,
+          the next node is written alone, too.
+        - Change windows - Reports and results name no module that only stores its
+          configuration.
+        - Change windows - The result gives the reason for each node, and names the
+          handlers that have not run.
+        - Change windows - The summary and the reports list the changes of each host
+          besides its rules, and the expectations that a sysctl repairs.
+        - Change windows - With ``node_probe_expectations``, ``rollback`` tries the
+          expected connections after it has restored all nodes, and names those that
+          fail.
+        - Change windows - ``met as far as traced`` names the Nodes that were not
+          traced.
+        - Change windows - ``plan`` warns if ``apply`` would refuse its variables.
+        - Change windows - ``result.md`` and ``result.json`` are saved when a run
+          begins and with each batch, so a cancelled job leaves true ones. ``rollback``
+          and ``remove`` replace them. ``result.json`` has format 2.
+        - Diagnosis - An audit names each part that it leaves out, and the file with
+          which it has compared the nodes. It prints the fix for differences, and
+          names the addresses that Calico's differing rules affect.
+        - Diagnosis - An audit warns about endpoints on a bridge that no pod of the
+          node has.
+        - Modules (commit_guard) - The new result ``wrote`` says what a run has written.
+        - Molecule - The scenario checks the Services of a host whose ``node_kube_nat``
+          is false. Its container gets kube-proxy's rules from the export as a stand-in,
+          so a floating IP or a blocked range that breaks a Service now fails.
+        - Roles (review) - The review warns if ``nodenet_serial`` writes all nodes
+          at once.
+        - Roles - A warning that the summary has is no longer repeated by the task
+          of its module, or in that task's result. The warning about a running kube-proxy
+          or Felix appears once for all nodes. Your own tasks keep their warnings.
+        - Roles - With ``node_probe_expectations``, a run that sets sysctls without
+          a guard warns about that.
       release_summary: A rollback undoes only what its run wrote.
     fragments:
       - 0.12.0.yml
+      - journal.yml
+      - kept-proxy.yml
+      - molecule-kept-proxy.yml
+      - shorter-review.yml
+      - undo.yml
+      - verdicts.yml
+      - whole-review.yml
     release_date: '2027-01-04'

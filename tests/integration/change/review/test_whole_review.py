@@ -171,3 +171,9 @@ def test_an_export_that_one_node_proves_old_is_written_nowhere(site, expect):
     before = site.fleet.saves()
     site.run("role").failed("partial or old", "No node may be written from this export")
     assert site.fleet.saves() == before
+
+
+def test_a_floating_ip_on_a_cluster_ip_breaks_the_expectation_of_its_service(site):
+    site.options["floating_ip"]["mappings"] = [{"external": "10.96.0.10", "internal": pods(1)[0]}]
+    site.set([{"from": "nodes", "to": "shop/web"}])
+    site.run("role", "--check", "--limit=node1").failed("BREAK", "a floating IP has taken the cluster IP")

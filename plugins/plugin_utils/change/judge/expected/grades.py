@@ -10,6 +10,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from .....module_utils.expectations.expectation import OUTSIDE, Expectation
+from .....module_utils.expectations.reasons import BY_FLOATING_IP
 from .....module_utils.expectations.results import Fate, Start
 from .paths import PathEnd
 
@@ -87,6 +88,8 @@ def _difference(expectation: Expectation, start: Start, end: PathEnd) -> str:
         for receiver in way.receivers:
             if receiver not in start.receivers:
                 return f"{way.translated_by or 'its route'} leads it to {receiver}"
+    if start.is_cluster_ip and way.translated_by == BY_FLOATING_IP and not start.receivers:
+        return f"a floating IP has taken the cluster IP, and leads it to {way.receivers[0]}"
     # A pod that reaches itself is always masqueraded.
     if expectation.masqueraded in (None, way.is_masqueraded) or list(way.receivers) == [start.source]:
         return ""
