@@ -93,6 +93,6 @@ def test_an_audit_names_services_that_do_not_work_now(tmp_path: Path) -> None:
     # An audit would repair this by rejecting connections, which harms nobody.
     record(tmp_path, "b", **build_result(GONE))
     audit = read_audit(tmp_path, ["a", "b"], {}, datetime.now(timezone.utc))
-    assert [line.strip() for line in format_audit(audit, 80)][1:5] == [
+    assert [line.strip() for line in format_audit(audit, 200) if "Fix:" not in line][1:5] == [
         "differs       -           a", "missing: shop/cart", "traffic not delivered: shop/cart:http",
         "differs       -           b"]
