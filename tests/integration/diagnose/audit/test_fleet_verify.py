@@ -80,7 +80,9 @@ def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
     run = fleet.playbook("verify").failed("Drift on: node[3-5]. Could not be checked: no node")
     assert fleet.saves() == before
     version = re.search(r"^ok +(\S+)", run.stdout, re.MULTILINE)[1]
-    assert table(run) == [
+    text, fixes = re.subn(r"(?m)^ +Fix: .*\n( {16}.*\n)*", "", "\n".join(table(run)))
+    assert fixes >= 3 and "Fix: Check that kube-proxy or the service nodenet-follow runs" in run.flat
+    assert text.splitlines() == [
         "verdict       kube-proxy  nodes",
         f"ok            {version:<12}node[1-2]",
         f"differs       {version:<12}node3",
@@ -94,7 +96,7 @@ def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
         "                20",
         "              changed: KUBE-FORWARD, KUBE-MARK-MASQ, KUBE-POSTROUTING",
         "note: node[1-5]: delivery is not checked, because no ipv4 route leads to pods",
-        f"{fleet.folder}/cluster.json was written " + table(run)[-2].partition(" was written ")[2],
+        f"Compared with the file {fleet.folder}/cluster.json, which was " + table(run)[-2].partition(" which was ")[2],
         "5 nodes: 2 ok, 3 differ",
     ]
     # Each node has one line, the cluster has no Calico, and the error is above the table.
