@@ -198,6 +198,10 @@ class Windows:
         has_fault = bool(fault) and victim in guarded
         self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
         rolled_back = [victim] if has_fault else []
+        if way == "apply" and has_fault and fault == "probe_fails":
+            # docs/runbook.md, "Batches": the other hosts of the victim's batch are rolled back, too.
+            _guarded, rolled_back = self._ended_guards(earlier_guards)
+            demand(victim in rolled_back, 3, f"{victim} is not rolled back after {fault}")
         if way == "guarded":
             guarded, rolled_back = self._ended_guards(earlier_guards)
             demand(victim in rolled_back or not has_fault, 3, f"{victim} is not rolled back after {fault}")
