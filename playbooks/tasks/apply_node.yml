@@ -14,7 +14,7 @@
 
     - name: Change the rules
       ansible.builtin.include_tasks: >-
-        {{ '../../roles/node/tasks/guard/tried_write.yml' if fleet_snapshot.has_trials else 'untried_write.yml' }}
+        ../../roles/node/tasks/guard/{{ 'tried' if fleet_snapshot.has_trials else 'untried' }}_write.yml
       when: fleet_decision.writes
 
     # If the node was written, this task and the next one only return their results.

@@ -1,7 +1,7 @@
 ---
 # Changes the rules of a batch of apply without node_probe_expectations.
 - name: Write and probe
-  ansible.builtin.import_tasks: ../../roles/node/tasks/guard/write.yml
+  ansible.builtin.import_tasks: ../guard/write.yml
 
 - name: Confirm the change and stop the rollback timer
   metal.nodenet.change_step:
