@@ -373,8 +373,8 @@
   tests: tests/integration/change/window/test_protections.py
   test: test_the_role_writes_only_its_plan
   file: plugins/plugin_utils/change/look/node_plan.py
-  old: "if problem := window.node_problem(modules.host, plan.results, modules):"
-  new: 'if problem := "":'
+  old: "refused_task(window.node_problem(modules.host, plan.results, modules))"
+  new: "None"
 - what: An exact name accepts other connections of its subject
   tests: tests/unit/plugin_utils/test_accepted_names.py
   test: test_an_exact_name_has_a_subject_connections_and_hosts

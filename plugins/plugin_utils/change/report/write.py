@@ -63,8 +63,8 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
     report = report_fleet(fleet, arguments, dest)
-    if HAS_SETTINGS in snapshot and dest and not (fleet.unwritable or fleet.beside_proxy or fleet.containers
-                                                or is_awx_job()):
+    has_other_way = fleet.unwritable or fleet.beside_proxy or fleet.containers or is_awx_job()
+    if HAS_SETTINGS in snapshot and dest and not has_other_way:
         show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
                        "nodenet_plan"))
     return report
