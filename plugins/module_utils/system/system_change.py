@@ -19,7 +19,7 @@ class SystemChange(NamedTuple):
     """One thing that happens to one object."""
 
     kind: str
-    #: Empty for the agent.
+    #: Empty for the agent, and for packages that are unknown.
     name: str
     #: Both values of a sysctl, or a word such as ``installed``.
     detail: str
@@ -28,11 +28,6 @@ class SystemChange(NamedTuple):
     def title(self) -> str:
         """What identifies the object."""
         return f"{self.kind} {self.name}".rstrip()
-
-    @property
-    def short_title(self) -> str:
-        """What a result calls it. The collection's own files and units need no names there."""
-        return f"{self.kind}s" if self.kind in (FILE, UNIT) else self.name or self.kind
 
 
 def system_changes_in(result: Mapping[str, Any]) -> list[SystemChange]:

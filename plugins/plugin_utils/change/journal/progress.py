@@ -11,7 +11,9 @@ from typing import Any, NamedTuple
 
 from ....module_utils.agent.commit_confirm.writes import RULES, SYSCTLS
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.system.system_change import SystemChange
 from ...common.report.results import error_of
+from ...common.report.system_lines import short_text
 from . import outcomes
 from .entries import BATCH_STEPS, JournalEntry, JournalStep, StepStatus
 from .outcomes import Outcome
@@ -53,7 +55,7 @@ class HostProgress:
     changed: list[str] = field(default_factory=list)
     #: Those that have done more than to store a configuration, and what they have changed besides rules.
     effective: set[str] = field(default_factory=set)
-    system: list[str] = field(default_factory=list)
+    system: list[Sequence[str]] = field(default_factory=list)
     turns: list[HostTurn] = field(default_factory=list)
     #: What a step without a guard or a playbook has said about it, and why Ansible has dropped it.
     outcome: Outcome | None = None
@@ -145,8 +147,8 @@ class HostProgress:
     def kept(self) -> Outcome:
         """Return what the node keeps of the command."""
         turns = [turn.member for turn in self.turns if not turn.is_undone]
-        system = ", ".join(dict.fromkeys([*(title for member in turns if member.is_confirmed
-                                            for title in member.details.get("system", ())), *self.system]))
+        of_turns = [change for member in turns if member.is_confirmed for change in member.details.get("system", ())]
+        system = short_text(map(SystemChange._make, [*of_turns, *self.system]))
         rules = self.rule_modules()
         if rules or system:
             return Outcome(outcomes.CHANGED, "; ".join(filter(None, [rules or "no rules", system])))

@@ -31,7 +31,7 @@ def entered_step(host: str, name: str, run: Callable[[], dict[str, Any]], title:
     failure = {"error": f"{title}{error_of(result)}"} if result.get("failed") else {}
     enter(JournalStep.UNGUARDED, host, StepStatus.FAILED if failure else StepStatus.PASSED, name=name,
           changed=bool(result.get("changed")) and not result.get("rolled_back"), only_stored=only_stores(result),
-          system=[change.short_title for change in system_changes_in(result)], **failure)
+          system=system_changes_in(result), **failure)
     return result
 
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
+from ansible.errors import AnsibleActionFail, AnsibleError
 
 from ....module_utils.commands.prepare_node import MISSING
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ....module_utils.system.system_change import system_changes_in
+from ....module_utils.system.system_change import PACKAGE, SystemChange, system_changes_in
 from ...common.report.results import error_of
 from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import task_of
@@ -35,10 +35,10 @@ def note_system_changes(modules: NodeModules) -> None:
             continue
         options = modules.steps.options(step)
         result = modules.steps.result(step, options, is_check=True).result
-        installed = _check_packages(modules, result, options.values) if MISSING in result else {}
-        if error := error_of(result) or error_of(installed):
+        if error := error_of(result):
             raise AnsibleActionFail(f"{title}: {error}")
-        record.changes_by_step[step] = [*system_changes_in(installed), *system_changes_in(result)]
+        packages = _packages(modules, result, options.values) if MISSING in result else []
+        record.changes_by_step[step] = [*packages, *system_changes_in(result)]
 
 
 def run_package_manager(modules: NodeModules, found: Mapping[str, Any], options: Mapping[str, Any],
@@ -49,9 +49,15 @@ def run_package_manager(modules: NodeModules, found: Mapping[str, Any], options:
     return dict(action.install(found, options, modules.variables.raw))
 
 
-def _check_packages(modules: NodeModules, found: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
-    installed = run_package_manager(modules, found, options, is_check=True)
-    if task_of(modules.action).check_mode and not installed.get("failed"):
+def _packages(modules: NodeModules, found: Mapping[str, Any], options: Mapping[str, Any]) -> list[SystemChange]:
+    """Return what would be installed. The write can have a package manager that this command cannot ask."""
+    try:
+        installed = run_package_manager(modules, found, options, is_check=True)
+    except AnsibleError as error:
+        installed = {"failed": True, "msg": error.message}
+    if problem := error_of(installed):
+        return [SystemChange(PACKAGE, "", f"unknown, and the write may fail: {problem}")]
+    if task_of(modules.action).check_mode:
         # The task of the prerequisites need not ask again.
         modules.record.written[PACKAGES] = installed
-    return installed
+    return system_changes_in(installed)

@@ -137,7 +137,9 @@ class EnforcedPlan:
     def system_problem(self, host: str, changes: Iterable[SystemChange]) -> str:
         """Compare the changes besides the rules with the plan. One that is already made does not count."""
         shown = self._pinned("host", host)
-        lines = system_lines(change for change in changes if shown is not None and change.title not in shown)
+        # A kind without a name stands for packages that were unknown.
+        lines = system_lines(change for change in changes
+                             if shown is not None and change.title not in shown and change.kind not in shown)
         texts = first_of(map(": ".join, lines), "; ")
         return texts and f"the plan did not show these changes of the host: {texts}"
 

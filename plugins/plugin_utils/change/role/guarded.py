@@ -44,7 +44,9 @@ def check_guard(role: RoleSteps, record: HostChanges) -> None:
     if any(module.plan_sha256 for module in record.modules):
         if obstacle := _obstacle(role):
             raise ValueError(_refusal(obstacle))
-        role.window.check_protections()
+        # A review makes the plan that a strict write needs.
+        if role.is_pinned or not task_of(role.action).check_mode:
+            role.window.check_protections()
 
 
 def _obstacle(role: RoleSteps) -> str:

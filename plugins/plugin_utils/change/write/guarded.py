@@ -21,7 +21,7 @@ from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.commands.prepare_node import MISSING
 from ....module_utils.messages import printable
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ....module_utils.system.system_change import system_changes_in
+from ....module_utils.system.system_change import SystemChange, system_changes_in
 from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
 from ...common.report.diff import with_explained_diff
@@ -92,16 +92,16 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, folde
         _note_run(folder, begun.details["run_id"], modules.host)
     enter_of_batch(JournalStep.PREPARE, modules.host, writes=writes, is_guarded=is_guarded, has_trials=has_trials,
                    checks=len(probes) + bool(probe_tasks) + has_trials, marks=marks_of(record.modules),
-                   reach=modules.record.write.reach, system=_system_titles(modules))
+                   reach=modules.record.write.reach, system=_system_changes(modules))
     return {"changes": changes, "probes": probes, "probe_tasks": probe_tasks, "writes": writes,
             "has_trials": has_trials, "has_partner": modules.host in begun.details["partners"]}
 
 
-def _system_titles(modules: NodeModules) -> list[str]:
+def _system_changes(modules: NodeModules) -> list[SystemChange]:
     """Return what the node keeps besides its rules once it is confirmed."""
     record = modules.record
     results = [record.written.get(PACKAGES, {}), *(known.result for known in record.results.values())]
-    return [change.short_title for result in results for change in system_changes_in(result)]
+    return [change for result in results for change in system_changes_in(result)]
 
 
 def _note_run(folder: str, run_id: str, host: str) -> None:

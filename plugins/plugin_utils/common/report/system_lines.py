@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ....module_utils.system.system_change import KINDS, SystemChange
+from ....module_utils.system.system_change import FILE, KINDS, UNIT, SystemChange
+
+_MOST_NAMES = 2
 
 
 def by_object(changes: Iterable[SystemChange]) -> list[SystemChange]:
@@ -25,3 +27,12 @@ def system_lines(changes: Iterable[SystemChange]) -> list[tuple[str, str]]:
         names.setdefault((change.kind, change.detail), []).append(change.name)
     return [(f"{kind}{'s' if own[1:] else ''} {', '.join(own)}".rstrip(), detail)
             for (kind, detail), own in names.items()]
+
+
+def short_text(changes: Iterable[SystemChange]) -> str:
+    """Return what a result says. It names only single packages and sysctls, and none of the collection's own files."""
+    names: dict[str, list[str]] = {}
+    for change in by_object(changes):
+        names.setdefault(change.kind, []).append(change.name or change.kind)
+    return ", ".join(f"{kind}s" if kind in (FILE, UNIT) or len(own) > _MOST_NAMES else ", ".join(own)
+                     for kind, own in names.items())

@@ -68,7 +68,8 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
     assert written_batches(run) == [["node2"], ["node1"], ["node3"]] and executions() == [4, 5, 5]
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
     assert run.flat.count("no systemd units are installed") == after_recap(run).count("no such pod with IPv4") == 1
-    assert "changed node[1-3] kube_nat_chains 3 nodes: 3 changed 1 expectation: 1 tried" in after_recap(run)
+    assert re.search(r"changed \S+ kube_nat_chains; .*node agent.* 3 nodes: 3 changed 1 expectation: 1 tried",
+                     after_recap(run)), run.text
     result = site.fleet.read("reports/result.json")
     assert f"metal.nodenet.rollback -e nodenet_rollback_run={result['run_ids'][0]}" in after_recap(run)
     assert result["complete"]
@@ -85,8 +86,9 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
 def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_warned(site, way):
     site.set([DB], {"node2": {"nodenet_probes": [FAILING]}}, node_persistence=False)
     run = site.run(way, play={"serial": [1, 2]} if way == "reviews" else {}).failed()
-    assert re.search(r"changed node1 kube_nat_chains rolled back node2 .*health.* not reached node3 .* Correct the "
-                     r"cause.* To take node1 back, too: .*nodenet_rollback_run=", after_recap(run)), run.text
+    assert re.search(r"changed node1 kube_nat_chains; node agent rolled back node2 .*health.* not reached node3 .* "
+                     r"Correct the cause.* To take node1 back, too: .*nodenet_rollback_run=",
+                     after_recap(run)), run.text
     assert written(site) == ["node1"] and not site.has_guards()
     # Without persistence, the last step of a node deletes its configuration.
     assert [any(site.fleet.state_dir(name).glob("applied/*")) for name in site.fleet.nodes] == [False, True, True]
@@ -161,7 +163,7 @@ def test_the_two_plays_of_0_10_0_get_a_canary_that_changes(site):
     site.run("reviews", "--check", play={"serial": [1, 2]}).ok()
     run = site.run("reviews", *PIN, play={"serial": [1, 2]}).ok()
     assert written_batches(run) == [["node2"], ["node3"]] and run.flat.count("1 expectation: 1 met") == 1
-    assert "changed node[2-3] kube_nat_chains unchanged node1 3 nodes" in after_recap(run)
+    assert re.search(r"changed node\[2-3\] kube_nat_chains(; node agent)? unchanged node1 3 nodes", after_recap(run))
 
 
 @pytest.mark.slow

@@ -81,10 +81,11 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     site.review().ok()
     new, *others = heads(site)
     assert new == ("+", "node node3", "first rules for 5 Services and 3 Calico entries", ["node3"])
-    assert [hosts for *_head, hosts in others] == [["node1", "node2"]]
+    agent = ("~", "node agent", "this version is installed", ["node3"])
+    assert [hosts for *_head, hosts in others[:-1]] == [["node1", "node2"]] and others[-1] == agent
     assert saved(site)["verdict"]["result"] == "no loss"
     assert "Not read because of --limit: 2 hosts" in site.review("--limit=node3").ok().stdout
-    assert heads(site) == [new]
+    assert heads(site) == [new, agent]
     site.write("--limit=node3").ok()
     assert site.hosts_with("10.244.1.6") == ["node3"]
 
@@ -153,7 +154,8 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
     for name, host in site.fleet.nodes.items():
         (tmp_path / name).mkdir(exist_ok=True)
         stack.enter_context(running("kube-proxy", host, tmp_path / name))
-    site.set(node_state_dir=f"{tmp_path}/other/{{{{ inventory_hostname }}}}")
+    site.set(node_state_dir=f"{tmp_path}/other/{{{{ inventory_hostname }}}}", node_persistence=False,
+             node_remember=True)
     # The second plan has a cached result.
     for _round in range(2):
         run = site.review().ok()
@@ -263,7 +265,8 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
     print(summary)
     assert [entry["title"] for entry in fleet.read("reports/review.json")["entries"]] == [
         "kube_nat_allowed_external_ips", "kube_nat_nodeport_addresses", "Service monitoring/grafana", "drift",
-        "node node4", "Service shop/api"]
-    # Each loss has one more line, which says who uses it.
+        "node node4", "Service shop/api", "node agent"]
+    # Each loss has one more line, which says who uses it, and so has the agent.
     assert summary.count("no recent connections") == 4
-    assert len(summary.splitlines()) - 4 <= 20 and "5 edits and drift, 4 with losses" in summary
+    assert len(summary.splitlines()) - 5 <= 20
+    assert "5 edits and drift and changes of the host, 4 with losses" in summary

@@ -98,7 +98,7 @@ def test_a_change_window_uses_the_newer_python_also_for_guard_and_agent(fleet: F
     by_hand = [str(folder / "python3"), str(state / "agent/nodenet.pyz"), "--help"]
     assert "heal" in subprocess.run(by_hand, env={"PATH": str(folder)}, check=True, capture_output=True,
                                     text=True).stdout
-    assert fleet.playbook("remove", "--limit=node1").ok().stdout.endswith("1 node: 1 changed\n")
+    assert "\n1 node: 1 changed\n" in fleet.playbook("remove", "--limit=node1").ok().stdout
     assert "KUBE-SVC-" not in fleet.nodes["node1"].save("ipv4")
     assert not state.exists()
 
