@@ -1474,7 +1474,8 @@ releases:
           or Felix appears once for all nodes. Your own tasks keep their warnings.
         - Roles - With ``node_probe_expectations``, a run that sets sysctls without
           a guard warns about that.
-      release_summary: A rollback undoes only what its run wrote.
+      release_summary: A rollback undoes only what its run wrote, and a review shows
+        all that its write does. Nodes can keep kube-proxy and use the rest.
     fragments:
       - 0.12.0.yml
       - journal.yml
