@@ -20,20 +20,27 @@ def may_have_pod(node: NodeState, address: str) -> bool:
     return not absent_pods(node, [address])
 
 
-def absent_pods(node: NodeState, addresses: Sequence[str]) -> list[str]:
+def absent_pods(node: NodeState, addresses: Sequence[str], needs_all: bool = False) -> list[str]:
     """Return those addresses of which the node shows that none of its pods has them.
 
     The network namespaces of the pods tell that best. A pod with a virtual machine has its address only in a route. If
-    no namespace is visible, a pod on a bridge can have any address of that bridge.
+    no namespace is visible, a pod on a bridge can have any address of that bridge. ``needs_all``: that also holds if
+    the bridges have more pods than are visible.
     """
     try:
         with ExitStack() as cleanup:
             namespaces = find_namespaces(bool, {}, cleanup) if node.is_live and addresses else {}
     except NetfilterError:
         return []
+    visible = len(set(namespaces.values()))
+    counts_bridges = not visible or (needs_all and visible < _bridged_pods(node.read(NETWORK)))
     return [address for address in addresses if (
         namespaces[address].is_abandoned if address in namespaces
-        else not _is_behind_link(node.read(NETWORK), address, counts_bridges=not namespaces))]
+        else not _is_behind_link(node.read(NETWORK), address, counts_bridges))]
+
+
+def _bridged_pods(network: Network) -> int:
+    return sum(link.kind == "veth" and bool(link.master) for link in network.links.values())
 
 
 def _is_behind_link(network: Network, address: str, counts_bridges: bool) -> bool:

@@ -28,7 +28,7 @@ def _floating_ips(view: NodeView) -> Iterator[Finding]:
     rules = [rule for model in view.rules.models.values() for chain in model.chains if chain.endswith(FIP_DNAT)
              for rule in model.chains[chain]]
     mappings = {external: internal for external, internal in mappings_in(rules).items() if _is_here(view, internal)}
-    absent = absent_pods(view.state, list(mappings.values()))
+    absent = absent_pods(view.state, list(mappings.values()), needs_all=True)
     for external, internal in mappings.items():
         if internal in absent:
             yield FLOATING_IP_DEAD.finding(f"the floating IP leads to {internal}, but this node has no such pod",
@@ -57,7 +57,8 @@ def _endpoints(view: NodeView) -> Iterator[Finding]:
     numbers = {text: view.addresses([text])[0] for text in services}
     bridged = [text for text, number in numbers.items() if view.is_programmed(number)
                and "bridge" in map(view.network.kind_of, view.network.route_to(number).interfaces)]
-    if names := sorted({name for text in absent_pods(view.state, bridged) for name in services[text]}):
+    absent = absent_pods(view.state, bridged, needs_all=True)
+    if names := sorted({name for text in absent for name in services[text]}):
         yield ENDPOINT_GONE.finding("some endpoints are addresses of this node that no pod has", names)
 
 
