@@ -82,11 +82,17 @@ class PullRequest:
         commit(self.origin)
         git(self.origin, "checkout", "--quiet", "-b", "change")
 
-    def push(self, files, message="Change the files", succeeds=True, **of_job):
-        """Run the job for a new commit, and return review.md."""
+    def push(self, files, message="Change the files", succeeds=True, target="", **of_job):
+        """Run the job for a new commit, and return review.md. ``target``: that of an open merge request in GitLab."""
         write_files(self.origin, files)
         git(self.origin, "add", "--all")
         git(self.origin, "commit", "--quiet", "--allow-empty", f"--message={message}")
+        if target:
+            git(self.origin, "checkout", "--quiet", "--detach", target)
+            git(self.origin, "merge", "--quiet", "--no-ff", "--no-edit", "change")
+            git(self.origin, "update-ref", "refs/merge-requests/7/merge", "HEAD")
+            git(self.origin, "checkout", "--quiet", "change")
+            of_job |= {"CI_PROJECT_PATH": "group/project", "CI_OPEN_MERGE_REQUESTS": "group/project!7"}
         shutil.rmtree(self.clone, ignore_errors=True)
         git(self.origin, "clone", "--quiet", ".", str(self.clone))
         git(self.clone, "checkout", "--quiet", "--detach", "origin/main" if self._ci == "github" else "change")
@@ -158,11 +164,9 @@ def test_a_dropped_role_hides_no_loss_and_gitlab_compares_with_the_target_of_its
     request = PullRequest(tmp_path, archives, "gitlab", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}})
     write_files(request.origin, cluster(services=["web", "cart", "shop"]))
     commit(request.origin, "refs/heads/release")
-    git(request.origin, "commit", "--quiet", "--allow-empty", "--message=Stands for GitLab's merge")
-    git(request.origin, "update-ref", "refs/merge-requests/7/merge", "HEAD")
     collections = [{"name": str(next(archives.glob("metal-*"))), "type": "file", "version": "*"}]
     review = request.push({**cluster(), "site.yml": SITE[1:], "requirements.yml": {"collections": collections}},
-                          succeeds=False, CI_OPEN_MERGE_REQUESTS="group/project!7")
+                          succeeds=False, target="release")
     assert re.search("Loss:.*default/shop", review) and "another version of metal.nodenet" in review
 
 

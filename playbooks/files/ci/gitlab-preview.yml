@@ -35,7 +35,29 @@ nodenet-preview:
       target=${GITHUB_BASE_REF:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
       case ${NODENET_QUEUE_BASE:-} in refs/heads/*) target=${NODENET_QUEUE_BASE#refs/heads/} ;; esac
       if [ -n "$target" ]; then
-        if ! base=$(git merge-base HEAD "refs/remotes/origin/$target"); then
+        reference=refs/remotes/origin/$target
+        # GitLab tells a branch pipeline only the project and the number of its merge request, as PROJECT!NUMBER.
+        if [ -n "${CI_COMMIT_BRANCH:-}" ] && [ -n "${CI_OPEN_MERGE_REQUESTS:-}" ]; then
+          request=${CI_OPEN_MERGE_REQUESTS%%,*}
+          remote=$(git config remote.origin.url)
+          # The request of a fork belongs to another project on the same server.
+          if [ "${request%!*}" != "$CI_PROJECT_PATH" ]; then
+            remote=${remote%"$CI_PROJECT_PATH"*}${request%!*}.git
+          fi
+          # GitLab renews this merge when it checks whether the request can be merged, not with each push.
+          if ! GIT_TERMINAL_PROMPT=0 git fetch --quiet "$remote" "refs/merge-requests/${request##*!}/merge"; then
+            echo "The target of $request is unknown, so the base is the branch $target." >&2
+          elif [ "$(git rev-parse --quiet --verify FETCH_HEAD^2)" = "$(git rev-parse HEAD)" ]; then
+            reference=FETCH_HEAD^
+          elif git merge-base --is-ancestor FETCH_HEAD^ "$reference"; then
+            echo "GitLab's merge of $request is of another commit, so the base is the branch $target." >&2
+          else
+            echo "The base is unknown. GitLab's merge of $request is of another commit, and not into $target." \
+              "Open the page of the request, resolve any conflicts, and run its newest job again." >&2
+            exit 1
+          fi
+        fi
+        if ! base=$(git merge-base HEAD "$reference"); then
           echo "The base is unknown. The checkout needs the whole history, and the branch $target." >&2
           exit 1
         fi

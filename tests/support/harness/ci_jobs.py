@@ -19,7 +19,7 @@ from support.samples.user_repository import write_files
 
 FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
 PREVIEW_FILES = {ci: name.replace("nodenet.yml", "nodenet-preview.yml") for ci, name in FILES.items()}
-_NOT_INHERITED = ("ANSIBLE", "MOLECULE", "GITHUB_", "CI_", "KUBE", "K8S_")
+_NOT_INHERITED = ("ANSIBLE", "MOLECULE", "GITHUB_", "CI_", "KUBE", "K8S_", "PYTHONPATH")
 
 
 class Step(NamedTuple):
@@ -40,29 +40,34 @@ class Job:
             steps = document["jobs"][name]["steps"]
             self.steps = [Step(step["run"], _with_secrets(step.get("env", {}), secrets), step.get("if") == "always()")
                           for step in steps if "run" in step]
-            self._main = self.steps[1]
+            self.main = self.steps[1]
+            #: The steps that only GitHub can run.
+            self.actions = [step["uses"].partition("@")[0] for step in steps if "run" not in step]
             self._artifacts = [step["with"]["path"] for step in steps if "upload-artifact" in step.get("uses", "")]
         else:
             job = document[f"nodenet-{name}"]
             variables = {**{name: _expanded(text) for name, text in job.get("variables", {}).items()}, **secrets}
-            self._main = Step("\n".join(job["script"]), variables)
+            self.main = Step("\n".join(job["script"]), variables)
             self.steps = [Step("\n".join(job["before_script"] + job["script"]), variables),
                           *(Step(commands, variables, True) for commands in job.get("after_script", ()))]
+            self.actions = []
             self._artifacts = job["artifacts"]["paths"]
         #: The runner's own files.
         self.runner = repository.parent / "runner"
         self.summary = self.runner / "summary.md"
 
-    def run(self, succeeds: bool = True, installs: bool = True, **of_runner: str) -> str:
+    def run(self, succeeds: bool = True, installs: bool = True, downloads: bool = False, **of_runner: str) -> str:
         """Run the steps, and return their output. ``of_runner``: the variables that the CI system defines.
 
-        Without ``installs``, only the main step runs, with the collection of the tests.
+        Without ``installs``, only the main step runs, with the collection of the tests. With ``downloads``, pip gets
+        its packages from the index, and the job uses nothing of the tests' installation.
         """
-        environment, output, failed = {**self._environment(), **of_runner}, "", False
+        environment = {**self._environment(), **({} if downloads else self._lend_packages()), **of_runner}
+        output, failed = "", False
         if not installs:
             (self.repository / ".nodenet-ci/collections/ansible_collections/metal").symlink_to(
                 Path(os.environ["ANSIBLE_COLLECTIONS_PATH"], "ansible_collections/metal"))
-        for step in self.steps if installs else [self._main]:
+        for step in self.steps if installs else [self.main]:
             if failed and not step.runs_after_failure:
                 continue
             done = subprocess.run(["bash", "-eo", "pipefail", "-c", step.commands], cwd=self.repository, text=True,
@@ -80,7 +85,15 @@ class Job:
         return sorted(path for pattern in self._artifacts for path in self.repository.glob(pattern))
 
     def _environment(self) -> dict[str, str]:
-        """Return the runner's environment, in which pip finds the packages of the tests instead of downloading them."""
+        """Return the environment of a new runner."""
+        (self.runner / "tmp").mkdir(parents=True, exist_ok=True)
+        self.summary.write_text("")
+        return {**{name: text for name, text in os.environ.items() if not name.startswith(_NOT_INHERITED)},
+                "NO_COLOR": "1", "PIP_COMPILE": "false", "ANSIBLE_HOME": str(self.runner / "ansible"),
+                "TMPDIR": str(self.runner / "tmp"), "GITHUB_STEP_SUMMARY": str(self.summary)}
+
+    def _lend_packages(self) -> dict[str, str]:
+        """Link the packages of the tests, and return the variables with which pip finds them and downloads none."""
         packages, programs = self.runner / "packages", self.repository / ".nodenet-ci/bin"
         # The tests have only two namespaces of the package ansible.
         write_files(packages, {"ansible-12.dist-info/METADATA": "Metadata-Version: 2.1\nName: ansible\nVersion: 12\n"})
@@ -92,15 +105,10 @@ class Job:
         for link, target in links.items():
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(target)
-        (self.runner / "tmp").mkdir(exist_ok=True)
-        self.summary.write_text("")
         python = {"PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}"}
         if preloading.is_allowed:
             python = preloading.node_environment(True, python["PYTHONPATH"])
-        return {**{name: text for name, text in os.environ.items() if not name.startswith(_NOT_INHERITED)},
-                **python, "PIP_NO_INDEX": "1", "NO_COLOR": "1",
-                "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false", "ANSIBLE_HOME": str(self.runner / "ansible"),
-                "TMPDIR": str(self.runner / "tmp"), "GITHUB_STEP_SUMMARY": str(self.summary)}
+        return {**python, "PIP_NO_INDEX": "1", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false"}
 
 
 def _expanded(text: str) -> str:
