@@ -42,6 +42,7 @@ class ActionModule(Step):
         modules = NodeModules(self, self.variables, cluster)
         modules.include_system()
         plan = NodePlan(dict(modules.run(Demands(is_judged_later=True, review=current_endpoints))))
+        modules.note_machine()
         has_failed = any(result.get("failed") for result in plan.results.values())
         pins, failure = {}, None
         if not has_failed:

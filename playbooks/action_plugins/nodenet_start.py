@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window im
     checked_windows,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.machines import note_machines, noted_machines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
     OF_APPLY,
     ReviewStore,
@@ -48,6 +49,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.readi
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.same_machines import same_machine_warnings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.near_misses import OF_ROLLBACK
@@ -108,6 +110,9 @@ class ActionModule(Step):
         snapshot = self._input(window)
         if window.is_strict and not snapshot.get("counts", {}).get("Node"):
             Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
+        note_machines(self, self.variables)
+        for warning, hosts in same_machine_warnings(noted_machines(snapshot.get("path") or ""), windows).items():
+            Display().warning(f"{compact_hosts(hosts)}: {warning}")
         run_id = runs.new_run_id()
         limits = limits_of(window, self.variables, self._task)
         # If the next play reads all nodes, it chooses again.

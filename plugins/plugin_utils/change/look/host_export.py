@@ -54,6 +54,11 @@ class HostExport:
                     return reduced_cluster(self._action, self._variables.raw, options["cluster"])
         return None
 
+    @property
+    def path(self) -> str:
+        """The reduced file; empty if the controller has none for the host."""
+        return self._file.path if self._file else ""
+
     @cached_property
     def _pods(self) -> ExportedPods:
         return ExportedPods.in_file(self._file) if self._file else ExportedPods()
@@ -100,7 +105,7 @@ class HostExport:
 
     def mapped_pods(self, sent: Mapping[str, _Options]) -> MappedPods:
         """Return the host's mappings with the pods of its export."""
-        return MappedPods(sent.get("floating_ip", {}), self._file.path if self._file else "")
+        return MappedPods(sent.get("floating_ip", {}), self.path)
 
     def _in_pod_networks(self, expectations: Iterable[Expectation]) -> list[str]:
         return [address for entry in expectations if entry.works and (address := as_address(entry.target.address))

@@ -39,6 +39,7 @@ from ..judge.floating_ips import places_by_objects
 from ..judge.gate import Gate
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
+from ..records.machines import note_machines
 from .clearance import clear_for_writing, judged_digest, leave_to_verdict
 from .connection import server_of
 from .host_export import HostExport, name_clients
@@ -136,6 +137,14 @@ class NodeModules:
     @cached_property
     def _export(self) -> HostExport:
         return HostExport(self.action, self.variables, (self.options(name).values for name in self.names()))
+
+    def note_machine(self) -> None:
+        """Let the review find out whether another host is the same machine."""
+        cluster_file = ""
+        # The modules report an invalid option.
+        with suppress(ValueError):
+            cluster_file = self._export.path
+        note_machines(self.action, self.variables, cluster_file)
 
     def _is_whole(self) -> bool:
         """Return whether the run has all modules and steps that the variables give the node."""

@@ -57,6 +57,8 @@ class Fleet:
     not_compared: dict[str, list[str]] = field(default_factory=dict)
     #: Hosts by warning.
     warnings: dict[str, list[str]] = field(default_factory=dict)
+    #: The result of ``same_machine_warnings``.
+    same_machines: dict[str, list[str]] = field(default_factory=dict)
     #: The ``plan_sha256`` of each module, by host.
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
     #: What the summary shows of the losses of each host.

@@ -93,7 +93,7 @@ def format_preview(preview: ManifestReport | None) -> list[str]:
 def first_warnings(fleet: Fleet) -> dict[str, list[str]]:
     """Return hosts by warning, for the warnings that stand before everything else."""
     hosts = fleet.hosts_without_node
-    return {_NO_NODE: hosts} if hosts else {}
+    return {**fleet.same_machines, **({_NO_NODE: hosts} if hosts else {})}
 
 
 def format_movement(fleet: Fleet) -> str:

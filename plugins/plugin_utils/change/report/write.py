@@ -21,11 +21,13 @@ from ...common.report.output import print_report, show
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
 from ...common.runtime.awx import is_awx_job, passes_on_statistics
+from ...common.selection.same_machines import same_machine_warnings
 from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
 from ..pin.window_settings import HAS_SETTINGS
 from ..records.host_changes import HostChanges
+from ..records.machines import noted_machines
 from ..records.statistics import note_plan
 from ..records.store import OF_PLAN, read_record
 from . import containers
@@ -57,6 +59,7 @@ def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapp
     has_all_hosts = not snapshot.get("beyond_limit")
     if HAS_SETTINGS in snapshot:
         fleet = judge_fleet((_planned(host, errors.get(host, "")) for host in hosts), has_all_hosts=has_all_hosts)
+        fleet.same_machines = same_machine_warnings(noted_machines(), hosts)
     else:
         fleet = read_fleet(results_folder(arguments["results_dir"] or ""), hosts, errors, has_all_hosts=has_all_hosts)
     fleet.beyond_limit = snapshot.get("beyond_limit", 0)

@@ -44,6 +44,7 @@ from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import STORED, HostRecord, ReviewStage
 from ..look.node_plan import NodePlan, check_node, plain, system_failure
 from ..records.host_changes import HostChanges
+from ..records.machines import noted_machines
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_record, read_records
 from ..write.commands import Reach
 from ..write.earlier_runs import guard_problem, with_earlier_runs
@@ -143,6 +144,8 @@ class HostReview:
         record, is_judged = self._record, is_judged and (role.needs_verdict or role.is_pinned)
         role.counts_triable = is_judged and role.is_guarded
         role.look_at_steps(role.demands(is_look=True), self._is_check, self._seeks_lockouts(role), is_judged)
+        if role.names() and (self._is_check or is_judged):
+            role.note_machine()
         results = [record.results[name].result for name in role.names() if name in record.results]
         record.has_looked = len(results) == len(role.names())
         has_work = any(result.get("changed") or result.get("failed") or CUT_BRIDGES in result for result in results)
@@ -354,7 +357,8 @@ class HostReview:
         writing = {*self._hosts("ansible_play_hosts"), *use.later_hosts, *written_modules(all_entries())}
         others = sorted(writing.intersection(passed).difference(changes, RUN.failed_hosts() or ()))
         known = {host: read_records(passed[host].name, [host])[host] for host in others}
-        [review] = review_uses([RecordedUse(use, {**known, **changes})], is_whole=len(role_uses()) < 2)
+        [review] = review_uses([RecordedUse(use, {**known, **changes})], is_whole=len(role_uses()) < 2,
+                               machines=noted_machines())
         is_shown_by_earlier_play = bool(others) and all(host in passed for host in changes)
         if review.is_refused or not is_shown_by_earlier_play:
             show_review(store, review)

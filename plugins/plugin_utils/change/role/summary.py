@@ -29,6 +29,7 @@ from ..journal.result import written_modules
 from ..journal.written import written_so_far
 from ..look.clearance import STOPPED, note_refusal
 from ..records.host_changes import HostChanges
+from ..records.machines import noted_machines
 from ..records.statistics import review_statistics
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records, remove_files
 from ..report.formats import format_counts, format_entries
@@ -56,7 +57,7 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> None:
             _show_command(store)
         return
     # In a real run, the hosts of earlier parts may have been written.
-    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))])
+    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], machines=noted_machines())
     saved = _save(store, _of_command(store)[-1]) if use.report_folder else ([], "")
     show_review(store, review, *saved)
     use.passed, use.notes = [] if review.is_refused else hosts, VerdictNotes.of(review.fleet.verdict)
@@ -104,7 +105,8 @@ def add_failed_hosts(use: ReviewedUse, hosts: Iterable[str]) -> None:
 
 
 def _of_command(store: ReviewStore, unreached: Sequence[str] = ()) -> list[UseReview]:
-    return review_uses([RecordedUse(use, read_records(use.name, use.hosts)) for use in store.parts], unreached)
+    return review_uses([RecordedUse(use, read_records(use.name, use.hosts)) for use in store.parts], unreached,
+                       machines=noted_machines())
 
 
 def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> None:

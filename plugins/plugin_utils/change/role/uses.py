@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from ....module_utils.expectations.results import EntryProblem
 from ...common.report.groups import ModuleResult
+from ...common.selection.same_machines import Machine, same_machine_warnings
 from ..judge.evidence import JointResult
 from ..pin.pins import joined_pins
 from ..records.host_changes import HostChanges
@@ -53,18 +54,19 @@ class UseReview(NamedTuple):
                 "changed_hosts": Counter(fleet.changed_hosts), "failed_hosts": Counter(list(fleet.failed))}
 
 
-def review_uses(uses: Sequence[RecordedUse], unreached: Sequence[str] = (), is_whole: bool = True) -> list[UseReview]:
+def review_uses(uses: Sequence[RecordedUse], unreached: Sequence[str] = (), is_whole: bool = True,
+                machines: Sequence[Machine] = ()) -> list[UseReview]:
     """Return the review of some uses, in their order. There are several only if they contradict each other.
 
     ``unreached``: the hosts of a command that was cut short before they had all records.
-    ``is_whole``: the command has no other changes.
+    ``is_whole``: the command has no other changes. ``machines``: where its hosts are.
     """
     reviews, first, conflict = [], 0, ""
     for position, recorded in enumerate(uses):
         if found := next(_conflicts(uses[first:position], recorded), ""):
-            reviews.append(_review(uses[first:position], (), is_whole, conflict))
+            reviews.append(_review(uses[first:position], (), is_whole, conflict, machines))
             first, conflict = position, found
-    return [*reviews, _review(uses[first:], unreached, is_whole, conflict)]
+    return [*reviews, _review(uses[first:], unreached, is_whole, conflict, machines)]
 
 
 def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[str]:
@@ -80,7 +82,8 @@ def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[s
                 yield f"it runs {name} twice on {host}, with different changes"
 
 
-def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str) -> UseReview:
+def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str,
+            machines: Sequence[Machine]) -> UseReview:
     hosts = list(dict.fromkeys([*(host for use, records in uses for host in (*use.hosts, *records)), *unreached]))
     changes, clusters = [], set()
     for host in hosts:
@@ -93,6 +96,7 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
     fleet = _judged(changes, max(use.beyond_limit for use, _records in uses), len(changes) == len(hosts), is_whole)
     plays = [batches for use, _records in uses for batches in use.serial_batches]
     fleet.warnings.update(_separated_moves(fleet, plays))
+    fleet.same_machines = same_machine_warnings(machines, [record.host for record in changes])
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict)
 
 

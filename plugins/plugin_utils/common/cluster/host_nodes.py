@@ -55,6 +55,11 @@ class NodeIndex:
             return []
         return sorted(set.intersection(*matches) or set.union(*matches))
 
+    def only_node(self, host: InventoryHost, text: str) -> str:
+        """Return the Node that one name or address of a host fits; empty if none does, or several do."""
+        nodes = self._fitting(_canonical(text), host) if _canonical(text) else set()
+        return min(nodes) if len(nodes) == 1 else ""
+
     def _fitting(self, text: str, host: InventoryHost) -> set[str]:
         """Return the Nodes that one name or address of a host fits."""
         if text in self.names:
@@ -62,9 +67,9 @@ class NodeIndex:
         if text in self._by_address or _is_address(text):
             return self._by_address.get(text, set())
         # A domain may be added or left out, unless another host of the inventory fits the Node as well.
-        others = [other.lower() for other in host.inventory if other != host.name]
-        return {node for node in self._by_short_name.get(text.partition(".")[0], ())
-                if _is_same_name(node, text) and not any(_is_same_name(node, other) for other in others)}
+        nodes = [node for node in self._by_short_name.get(text.partition(".")[0], ()) if _is_same_name(node, text)]
+        return {node for node in nodes
+                if not any(_is_same_name(node, other.lower()) for other in host.inventory if other != host.name)}
 
 
 def node_candidates(cluster_file: str, node_name: object, variables: Variables, is_own_host: bool = True) -> list[str]:
@@ -73,7 +78,7 @@ def node_candidates(cluster_file: str, node_name: object, variables: Variables, 
     ``cluster_file``: a reduced file. ``node_name``: that option. ``is_own_host``: False if the task works on another
     machine or on saved files, so that the inventory tells nothing about a node without a name.
     """
-    index = once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [cluster_file], lambda _name: _read_index(cluster_file))
+    index = node_index(cluster_file)
     given, host = str(node_name or ""), str(variables.raw["inventory_hostname"])
     if given in index.names:
         return [given]
@@ -84,6 +89,11 @@ def node_candidates(cluster_file: str, node_name: object, variables: Variables, 
         return []
     address = str(variables.get("ansible_host") or "")
     return index.candidates(InventoryHost(host, address, (variables.raw.get("groups") or {}).get("all", ())))
+
+
+def node_index(cluster_file: str) -> NodeIndex:
+    """Return the Nodes of a reduced file. Raises ``ClusterFileError``."""
+    return once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [cluster_file], lambda _name: _read_index(cluster_file))
 
 
 def _read_index(cluster_file: str) -> NodeIndex:

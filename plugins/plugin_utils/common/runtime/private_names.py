@@ -65,6 +65,16 @@ def inventory_of(manager: Any) -> Any:
     return manager._inventory
 
 
+def variables_in_play(task: Any, host: str, hosts: list[str]) -> dict[str, Any]:
+    """Return the variables of a host in the play of a task. ``hosts``: those of the play. Raises ``AnsibleError``.
+
+    The variables of the task itself cannot serve for other hosts: Ansible adds those of its connection to them.
+    """
+    manager = task.get_variable_manager()
+    return dict(manager.get_vars(play=task.get_play(), host=inventory_of(manager).get_host(host),
+                                 _hosts=hosts, _hosts_all=hosts))
+
+
 def display_lock() -> Any:
     """Return the lock that Ansible holds while it prints or forks."""
     return Display()._lock

@@ -4,6 +4,7 @@
 """Checks what the command line selects.
 
 The pattern of hosts, tags and ``--start-at-task`` go in. An error comes out if they would skip a needed step.
+The variables of the connections go in, too. A warning comes out if two hosts can be the same machine.
 """
 
 from __future__ import annotations

@@ -56,10 +56,15 @@ def ignored_pattern(variables: Variables, task: Any) -> str:
 
 def count_beyond_limit(variables: Variables, task: Any) -> int:
     """Return the number of hosts that the play of a task would have without ``--limit``, and does not have."""
+    return len(hosts_beyond_limit(variables, task))
+
+
+def hosts_beyond_limit(variables: Variables, task: Any) -> set[str]:
+    """Return the hosts that :func:`count_beyond_limit` counts."""
     if not variables.get("ansible_limit"):
-        return 0
+        return set()
     selected = _matches(_inventory(variables.get("groups")), split_host_pattern(task.get_play().hosts))
-    return len(selected - set(variables.get("ansible_play_hosts_all")))
+    return selected - set(variables.get("ansible_play_hosts_all"))
 
 
 def first_host(groups: Mapping[str, Sequence[str]], pattern: Any) -> str:
