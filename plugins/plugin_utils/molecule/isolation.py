@@ -27,6 +27,7 @@ from .ansible_cfg import configured_paths
 from .settings import ScenarioError, Settings
 
 CONTAINER_FILES = COLLECTION / "playbooks/molecule/containers"
+_READ_VARIABLES = str(CONTAINER_FILES / "read_variables.yml")
 _GROUP = "nodenet_molecule"
 _PLUGIN_FILES = (".nodenet.yml", ".nodenet.yaml")
 #: Ansible's other variables of the environment could name the user's caches, logs and inventories.
@@ -137,12 +138,16 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
     sources.append(write_json(folder / "hosts.json", {_GROUP: {"hosts": dict.fromkeys(containers)}}))
     controller = {"molecule_connection": "local_offline" if settings.playbook else "local",
                   "molecule_python": sys.executable}
+    replaced = dict(_REPLACED)
+    if playbook == _READ_VARIABLES:
+        # Its only task runs on localhost and connects to nothing. It needs the real connections of the other hosts.
+        controller["ansible_connection"] = replaced.pop("ansible_connection")
     for name in C.LOCALHOST:
         write_json(folder / f"host_vars/{name}.json", controller)
     for host, container in containers.items():
         write_json(folder / f"host_vars/{host}.json", {"podman_piped_container": container})
     extra = write_json(folder / "variables.json", {
-        **_REPLACED, "nodenet_cluster_file": settings.cluster, "nodenet_dir": str(work / "nodenet"), **variables})
+        **replaced, "nodenet_cluster_file": settings.cluster, "nodenet_dir": str(work / "nodenet"), **variables})
     return [str(CONTAINER_FILES / "files/offline.sh"), "ansible-playbook",
             *(f"--inventory={source}" for source in sources), f"--extra-vars=@{extra}", playbook]
 

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
@@ -20,10 +20,13 @@ from ...module_utils.expectations.expectation import Expectation
 from ...module_utils.expectations.layout import is_within, valid_networks
 from ...module_utils.messages import short_repr
 from ..change.judge.gate import REFUSING
+from ..common.cluster.host_nodes import NodeIndex
+from ..common.selection.destinations import Destination
+from ..common.selection.same_machines import machines_in, same_machine_warnings
 from ..common.variables.expect_variables import read_expectations
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
-from .variables import TRAITS
+from .variables import DESTINATION, TRAITS
 
 
 @dataclass
@@ -95,13 +98,32 @@ def find_nodes(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings:
             "ansible_host", "kube_nat_node_name", "node_name", "kube_override_hostname")), host.partition(".")[0]]
         item = next((known[key] for key in (str(key).lower() for key in keys if key) if key in known), None)
         if item is not None and item["metadata"]["name"] not in nodes:
-            nodes[item["metadata"]["name"]] = Node(host, hosts[host], item)
+            # Another port or jump host changes nothing in a container.
+            variables = {name: given for name, given in hosts[host].items() if name != DESTINATION}
+            nodes[item["metadata"]["name"]] = Node(host, variables, item)
         elif host in settings.hosts:
             raise ScenarioError(f"hosts: {host} has no Node of its own in the export. Set its variable node_name")
     if not nodes:
         raise ScenarioError("no host of the inventory has the name or an address of a Node in the export, so nothing "
                             "can be tested. Export the nodes too, or set the variable node_name of the hosts")
     return list(nodes.values())
+
+
+def machine_warnings(export: Export, hosts: Mapping[str, Mapping[str, Any]], nodes: Sequence[Node]) -> list[str]:
+    """Return the warnings about real hosts that can be the same machine. Each container is a machine of its own.
+
+    A host without a Node counts only if it is in all plays of a host with one. Others can be aliases for other roles.
+    """
+    plays_of_nodes = {_plays(node.variables) for node in nodes}
+    destinations = {host: Destination(*variables[DESTINATION]) for host, variables in hosts.items()
+                    if DESTINATION in variables and host not in LOCALHOST
+                    and any(plays <= _plays(variables) for plays in plays_of_nodes)}
+    machines = machines_in(destinations, NodeIndex(export.kinds["Node"]))
+    return list(same_machine_warnings(machines, destinations))
+
+
+def _plays(variables: Mapping[str, Any]) -> frozenset[str]:
+    return frozenset(name for name in variables.get(TRAITS, ()) if name.startswith("play "))
 
 
 def _by_name_and_address(export: Export) -> dict[str, Item]:

@@ -27,7 +27,7 @@ from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .kept_proxy import nodes_with_stand_in
 from .network import GATEWAY, Network
-from .nodes import Node, find_nodes
+from .nodes import Node, find_nodes, machine_warnings
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
 
@@ -47,12 +47,14 @@ class Plan:
     places: Mapping[str, tuple[str, str]]
     #: See ``unseen_moves``.
     moved_away: Mapping[str, str]
-    #: See ``weaker_checks``.
+    #: What a review must say besides its verdict: the ``warnings``, and the sentences of ``weaker_checks``.
     weaker: Sequence[str]
     #: Whether any host refuses losses.
     refuses_losses: bool
     #: The hosts whose containers get kube-proxy's rules from the scenario.
     with_stand_in: Sequence[Node]
+    #: See ``machine_warnings``.
+    warnings: Sequence[str]
 
     @property
     def nodes(self) -> list[Node]:
@@ -72,8 +74,8 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     ``earlier``: the Nodes of the base, if there is one.
     """
     export, checks = Export(items), Checks(settings)
-    groups = groups_of(hosts)
-    expected = {node.host: NodeExpectations(export, node, groups) for node in find_nodes(export, hosts, settings)}
+    groups, nodes = groups_of(hosts), find_nodes(export, hosts, settings)
+    expected = {node.host: NodeExpectations(export, node, groups) for node in nodes}
     earlier = earlier or {}
     present = {own.node.name: EarlierNode.of(export, own.node) for own in expected.values() if earlier}
     changes = changes_of(earlier, present)
@@ -92,8 +94,10 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     for side, name in product((present, earlier), names):
         if name in side:
             network.add_for_review(name, side[name].pods, side[name].nat_address)
+    warnings = machine_warnings(export, hosts, nodes)
+    weaker = [*map("Warning: {}".format, warnings), *weaker_checks(earlier, present)]
     return Plan(choice, network.describe(), checks, network.places, unseen_moves(earlier, present, names),
-                list(weaker_checks(earlier, present)), _refuses_losses(expected.values()), with_stand_in)
+                weaker, _refuses_losses(expected.values()), with_stand_in, warnings)
 
 
 def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
@@ -175,6 +179,7 @@ def _add_remaining_endpoints(export: Export, node: Node, checks: Checks) -> None
 
 def summary(plan: Plan) -> Iterator[str]:
     """Yield the lines that say what is tested and what is not."""
+    yield from (f"WARNING: {warning}" for warning in plan.warnings)
     for node in plan.nodes:
         checks = [check for check in plan.checks.all if check.host == node.host]
         yield f"Tested on {one_line(node.host)}: {len(checks)} checks"

@@ -16,6 +16,7 @@ from ansible.module_utils.common.yaml import yaml_load
 
 from ..common.files import COLLECTION
 from ..common.runtime.templating import evaluate
+from ..common.selection.destinations import read_destination
 from ..common.variables.entry_lists import ENTRY_LISTS, EXPECT, SEPARATOR, is_part, join_entries, parts_of
 from ..common.variables.expect_variables import read_expectations
 from ..common.variables.unknown_variables import misspelled
@@ -28,6 +29,8 @@ DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname", "nodenet_
 _UNDEFINED = "undefined variables"
 #: The key for all else that the user's own playbook can tell hosts apart by.
 TRAITS = "traits for the playbook"
+#: The key for the fields of the ``Destination`` that the real host has.
+DESTINATION = "destination of the connection"
 
 
 class InventoryHost(TypedDict):
@@ -73,6 +76,8 @@ def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:
         _join_parts(variables)
     except ValueError as error:
         raise ScenarioError(f"{host}: {error}") from None
+    if destination := read_destination(raw, templar):
+        variables[DESTINATION] = list(destination)
     return {"variables": variables, "misspelled": dict(misspelled(raw))}
 
 
