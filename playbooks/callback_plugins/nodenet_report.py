@@ -79,6 +79,8 @@ class CallbackModule(CallbackBase):
         self._snapshot: dict[str, Any] | None = None
         self._has_report = False
         self._is_plan = False
+        #: The messages of failed tasks. Many hosts can fail with the same one.
+        self._failures: set[str] = set()
         output.printed_at_end = True
         add_last_statistics(self._statistics)
         # After Ctrl-C, Ansible calls no callback.
@@ -115,6 +117,7 @@ class CallbackModule(CallbackBase):
         """Record why a task has failed."""
         if not ignore_errors:
             self._enter_failure(result, is_unreachable=False)
+            self._repeat_failure(result)
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         """Record that a host is lost."""
@@ -170,6 +173,13 @@ class CallbackModule(CallbackBase):
         if last.stranded:
             output.show_report(list(last.stranded), red=last.stranded)
         self._report, self._is_open = "", False
+
+    def _repeat_failure(self, result: Any) -> None:
+        host, _task, content = TaskResult.of(result)
+        message = error_of({**content, "failed": True})
+        if message not in self._failures:
+            self._failures.add(message)
+            output.show_long_failure(host, message)
 
     def _enter_failure(self, result: Any, is_unreachable: bool) -> None:
         """Ansible runs no task on a host that it has lost, so no task can do this."""

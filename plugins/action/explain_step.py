@@ -30,7 +30,7 @@ from ..plugin_utils.common.bundles.contents import has_members
 from ..plugin_utils.common.cluster.file import no_garbage_collection
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
 from ..plugin_utils.common.files import write_private
-from ..plugin_utils.common.report.output import print_report
+from ..plugin_utils.common.report.output import print_report, show
 from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
 from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
@@ -230,7 +230,7 @@ class ActionModule(ActionBase):
 
 def _show(text: str) -> None:
     # Only stderr is not buffered beside a pipe.
-    Display().display(text, stderr=True)
+    show(text, on_stderr=True)
 
 
 def _answer(progress: Progress) -> dict[str, Any]:

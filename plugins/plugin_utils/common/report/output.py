@@ -6,8 +6,9 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
-from collections.abc import Container
+from collections.abc import Container, Iterator
 from contextlib import suppress
 
 from ansible import constants as C
@@ -16,7 +17,9 @@ from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
 from ..host_notes import HostNotes
+from ..runtime.awx import is_under_runner
 from ..runtime.private_names import display_lock
+from ..runtime.task_result import masked
 
 #: The report that ``playbooks/callback_plugins/nodenet_report.py`` will print. Ansible may mask the keys of a result.
 _WAITING_REPORT = HostNotes("waiting-report")
@@ -26,11 +29,55 @@ printed_at_end = False
 _TEXT_CALLBACKS = {"default", "minimal", "oneline", "awx_display", "debug", "yaml", "dense", "unixy", "selective",
                    "skippy", "counter_enabled", "default_without_diff", "diy", "tasks_only", "timestamp"}
 _STDOUT, _STDERR = 1, 2
+#: The most characters that one event of ansible-runner gets, with its colour codes. AWX lists only the first 1,024.
+_EVENT_SIZE = 1000
+#: Ansible runs in a terminal there, so each line of an event ends with these characters.
+_LINE_END = "\r\n"
+#: Ansible prints the message of a failed task with the task's other results, so a longer one may not fit its event.
+_SHORT_FAILURE = 400
+#: A line that ``stringc`` has coloured, such as ``ESC[0;31m`` ``LOSS …`` ``ESC[0m``.
+_COLOURED = re.compile(r"(\x1b\[[\d;]+m)(.*)(\x1b\[0m)")
 
 
-def show(text: str) -> None:
-    """Print text for people: to standard output, or to standard error if the stdout callback has another format."""
-    Display().display(text, stderr=_shows_on_stderr())
+def show(text: str, on_stderr: bool = False) -> None:
+    """Print text for people: to standard output, or to standard error if the stdout callback has another format.
+
+    ansible-runner makes one event of each call of ``display``, so there the text is printed in pieces.
+    """
+    for piece in _events(masked(text)) if is_under_runner() else [text]:
+        Display().display(piece, stderr=on_stderr or _shows_on_stderr())
+
+
+def show_long_failure(host: str, message: str) -> None:
+    """Repeat the message of a failed task, if AWX may cut it. Its end can have the names to accept."""
+    if is_under_runner() and len(message) > _SHORT_FAILURE:
+        line = f"The whole message of {host}: {message}"
+        show_report([line], red=[line])
+
+
+def _events(text: str) -> Iterator[str]:
+    """Yield a text in pieces that each fit an event, and end with a line break."""
+    piece, size = "", 0
+    for whole_line in text.removesuffix("\n").split("\n"):
+        for line in _short_lines(whole_line):
+            if size + len(line) + len(_LINE_END) > _EVENT_SIZE:
+                yield piece
+                piece, size = "", 0
+            piece += f"{line}\n"
+            size += len(line) + len(_LINE_END)
+    yield piece
+
+
+def _short_lines(line: str) -> Iterator[str]:
+    """Yield a line, or its parts if it fits no event. Each has the colour, and ends at a space or comma if it can."""
+    coloured = _COLOURED.fullmatch(line)
+    colour, text, reset = coloured.groups() if coloured else ("", line, "")
+    width = _EVENT_SIZE - len(colour + reset + _LINE_END)
+    while len(text) > width:
+        end = max(text.rfind(separator, 0, width) for separator in " ,") + 1 or width
+        yield colour + text[:end] + reset
+        text = text[end:]
+    yield colour + text + reset
 
 
 def show_beside_pipe(lines: list[str]) -> None:

@@ -16,6 +16,11 @@ def is_awx_job() -> bool:
     return not {"awx_job_id", "tower_job_id"}.isdisjoint(load_extra_vars(DataLoader()))
 
 
+def is_under_runner() -> bool:
+    """Return whether ansible-runner turns the output of this command into events, as it does for AWX."""
+    return "AWX_ISOLATED_DATA_DIR" in os.environ
+
+
 def passes_on_statistics() -> bool:
     """Return whether AWX or ansible-runner collects the statistics of this command."""
-    return "AWX_ISOLATED_DATA_DIR" in os.environ or is_awx_job()
+    return is_under_runner() or is_awx_job()
