@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import fnmatch
 import functools
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -100,3 +101,12 @@ def test_ansible_builder_finds_all_requirements(tmp_path: Path) -> None:
     # PyYAML is a dependency of ansible-core
     assert {Requirement(line.partition("#")[0]).name for line in found["python"]} == _imported() - {"pyyaml"}
     assert any(line.startswith("openssh") for line in found["system"])
+
+
+def test_the_documented_environment_has_git_when_it_installs_the_collection(tmp_path: Path) -> None:
+    [definition] = re.findall(r"(?s)```yaml\n(version: 3.*?)```", (_TOP / "docs/awx.md").read_text())
+    (tmp_path / "execution-environment.yml").write_text(definition)
+    subprocess.run([Path(sys.executable).parent / "ansible-builder", "create"], cwd=tmp_path, check=True)
+    [stage] = [text for text in (tmp_path / "context/Containerfile").read_text().split("\nFROM ")
+               if "collection install" in text]
+    assert re.search(r"(?s)\nARG PKGMGR\n.*\nRUN \$PKGMGR install -y git-core\n.*collection install", stage)
