@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A new repository follows docs/ci.md. ``test_molecule_page.py`` runs the job molecule, because that takes long."""
+"""A new repository follows docs/ci.md."""
 
 from __future__ import annotations
 
@@ -145,3 +145,55 @@ def test_the_job_plan_fails_and_reports_if_the_node_refuses_the_key(production, 
     *_others, markdown, junit = job.artifacts()
     assert output.endswith(markdown.read_text())
     assert "Permission denied" in ElementTree.tostring(ElementTree.parse(junit).find(".//error"), "unicode")
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("ci", FILES)
+def test_a_harmless_change_passes_as_a_pull_request_and_after_its_merge(production, tmp_path, ci):
+    """All commands of both jobs run, with packages from the index. Only the checkout and the uploads are imitated."""
+    origin, secrets = production
+    exports = [cluster(["10.244.1.5"], services, nodes=["node1"]) for services in (1, 2)]
+    for export in exports:
+        export["items"][0]["status"] = {"addresses": [{"type": "InternalIP", "address": "192.0.2.11"}]}
+    git(origin, "checkout", "--quiet", "-b", "main")
+    write_files(origin, {"cluster.json": json.dumps(exports[0]), "prod/group_vars/all.yml": "node_refuse: [losses]\n"})
+    shell("ansible-vault encrypt_string --vault-password-file ../NODENET_VAULT_PASSWORD -n ansible_become_password x "
+          ">>prod/group_vars/all.yml", origin)
+    commit(origin)
+    before = shell("git rev-parse HEAD", origin).strip()
+    git(origin, "checkout", "--quiet", "-b", "change")
+    write_files(origin, {"cluster.json": json.dumps(exports[1])})
+    commit(origin)
+    git(origin, "checkout", "--quiet", "--detach", "main")
+    git(origin, "merge", "--quiet", "--no-ff", "--no-edit", "change")
+    git(origin, "update-ref", "refs/merge-requests/7/merge", "HEAD")
+
+    def run(name, revision, given, **of_runner):
+        clone = tmp_path / name / "checkout"
+        git(origin, "clone", "--quiet", "--no-checkout", ".", str(clone))
+        git(clone, "checkout", "--quiet", "--detach", shell(f"git rev-parse {revision}", origin).strip())
+        job = Job(clone, ci, name, **given)
+        assert set(job.actions) <= {"actions/checkout", "actions/upload-artifact"}
+        output = job.run(downloads=True, **of_runner)
+        files = {path.name: path for path in job.artifacts()}
+        markdown = files["plan.md" if name == "plan" else "review.md"].read_text()
+        assert ci != "github" or job.summary.read_text() == markdown
+        return output, files
+
+    of_request = {"GITHUB_BASE_REF": "main"} if ci == "github" else {
+        "CI_DEFAULT_BRANCH": "main", "CI_COMMIT_BRANCH": "change", "CI_PROJECT_PATH": "ops/nodes",
+        "CI_OPEN_MERGE_REQUESTS": "ops/nodes!7"}
+    for_tests = {"NODENET_TEST_VAULT_PASSWORD": secrets["NODENET_TEST_VAULT_PASSWORD"]}
+    output, files = run("molecule", "HEAD" if ci == "github" else "change", for_tests, **of_request)
+    assert list(files) == ["nodenet-junit.xml", "review.html", "review.md"]
+    assert "so the base is the branch" not in output
+    review = files["review.md"].read_text()
+    assert "Service default/web1" in review and "Service default/web0" not in review and "Tested on node1" in output
+    report = ElementTree.parse(files["nodenet-junit.xml"])
+    assert report.find(".//failure") is None and report.find(".//error") is None
+    assert report.find(".//testcase[@name='review of the change']").find("skipped") is None
+
+    git(origin, "branch", "--force", "main", "HEAD")
+    _output, files = run("plan", "main", secrets, **({"CI_COMMIT_BEFORE_SHA": before} if ci == "gitlab" else {}))
+    assert list(files) == ["plan.html", "plan.json", "plan.md", "plan.xml"]
+    assert not json.loads(files["plan.json"].read_text())["verdict"]["refused"]
