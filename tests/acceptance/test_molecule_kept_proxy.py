@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 from xml.etree import ElementTree
 
@@ -62,7 +63,8 @@ def test_the_scenario_passes_until_the_floating_ip_takes_the_address_of_a_servic
 
     write_files(tmp_path, floating_ip(LOAD_BALANCER_IP))
     molecule("converge")
-    assert "a rule leads default/web to 10.244.2.25" in molecule("verify", succeeds=False)
+    assert re.search(r"the floating IP \S+ takes the connections of default/web, and leads them to 10.244.2.25",
+                     molecule("verify", succeeds=False))
     assert junit_cases(tmp_path, "failure") == {f"node2: default/web: load-balancer IP, tcp {LOAD_BALANCER_IP} 80"}
 
 

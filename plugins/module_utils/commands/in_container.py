@@ -19,11 +19,12 @@ from typing import Any, NamedTuple
 from ..agent.healing.markers import MarkerCheck, find_markers
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import recorded_params
-from ..expectations.reasons import Reasons
+from ..expectations.reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
 from ..kube_proxy.all_rules import read_all_rules
 from ..netfilter.rules.addresses import family_of
 from ..node_state.from_kernel import KernelState
 from ..state_dir import DEFAULT_PATH, StateDir
+from ..trace.compare.other_networks import service_on
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import NEW, Branch, Packets
@@ -48,6 +49,8 @@ class TracedEnd(NamedTuple):
     port: int
     #: Why they have that source.
     masquerading: str
+    #: The entry whose rule has given them that address, such as "the floating IP 198.51.100.10"; empty if none has.
+    taken_by: str
 
 
 def flushed() -> list[str]:
@@ -76,15 +79,22 @@ def traces(connections: Iterable[Sequence[Any]]) -> Iterator[list[TracedEnd]]:
             protocol=single(protocol_number(protocol)), source_port=single(_CLIENT_PORT),
             destination_port=single(int(port)), in_interface=ANY, out_interface=ANY, state=NEW))
         exchanges = connect(rules, Branch(packets), from_node) if time.monotonic() < end else []
-        yield [_end_of(rules, exchange) for exchange in exchanges if exchange.last.verdict != UNKNOWN]
+        yield [_end_of(rules, exchange, address) for exchange in exchanges if exchange.last.verdict != UNKNOWN]
 
 
-def _end_of(rules: RuleSet, exchange: Exchange) -> TracedEnd:
+def _end_of(rules: RuleSet, exchange: Exchange, destination: str) -> TracedEnd:
     packets, reasons = exchange.request.branch.packets, Reasons(rules)
     source = packets.source if only(packets.source) is not None else sender(rules, packets.destination)
     return TracedEnd("" if exchange.works else reasons.of_stop(exchange), rules.address_text(source[0]),
                      rules.address_text(packets.destination[0]), packets.destination_port[0],
-                     reasons.of_source(exchange))
+                     reasons.of_source(exchange), _taken_by(exchange, destination))
+
+
+def _taken_by(exchange: Exchange, destination: str) -> str:
+    owner = translator(exchange)
+    if owner == BY_FLOATING_IP:
+        return f"{owner} {destination}"
+    return f"{owner} {service_on(exchange.request.branch)}".rstrip() if owner == BY_SERVICE else owner
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from ...module_utils.commands.in_container import TracedEnd
@@ -34,6 +34,8 @@ def find_causes(plan: Plan, containers: Containers, failed: Sequence[Check]) -> 
                  if end.stop]
         if "replies_from" in check.request and stops:
             causes[id(check)] = stops[0]
+        elif wrong := _diverted_later(check, second[hop], ends):
+            causes[id(check)] = FailureCause(hosts[wrong[0]], _diversion(check, wrong[1]))
         elif text := next(filter(None, (_mistake(plan, check, hop, end) for end in ends[hop])), ""):
             causes[id(check)] = FailureCause(check.host, text)
     return causes
@@ -55,6 +57,18 @@ def _next_hops(plan: Plan, hop: _Hop, ends: Iterable[TracedEnd]) -> Iterator[_Ho
             yield receiver, end.source, protocol, end.address, str(end.port)
 
 
+def _diverted_later(check: Check, hops: Iterable[_Hop],
+                    ends: Mapping[_Hop, Sequence[TracedEnd]]) -> tuple[str, TracedEnd] | None:
+    """Return the Node and the end of a connection that leaves for the right server, and gets to another one."""
+    return next(((hop[0], end) for hop in hops for end in ends[hop] if "replies_from" in check.request and end.taken_by
+                 and " ".join(hop[3:]) in check.servers and f"{end.address} {end.port}" not in check.servers), None)
+
+
+def _diversion(check: Check, end: TracedEnd) -> str:
+    return (f"{end.taken_by or 'a rule'} takes the connections of {check.subject}, and leads them to {end.address} "
+            f"{end.port}")
+
+
 def _mistake(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
     """Return how one end differs from what a check expects, if no rule is in its way."""
     node, source, _protocol, address, port = hop
@@ -64,7 +78,7 @@ def _mistake(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
     if server not in check.servers:
         if server == f"{address} {port}":
             return f"no rule leads this address and port to a pod of {check.subject}"
-        return f"a rule leads {check.subject} to {server}"
+        return _diversion(check, end)
     is_masqueraded = bool(source) and end.source != source
     of_other_nodes = chain(plan.network[GATEWAY]["absent_nodes"],
                            *(other.addresses for other in plan.nodes if other.name != node))
