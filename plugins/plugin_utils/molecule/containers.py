@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -93,9 +94,7 @@ class Containers:
         head.run_playbook(["ansible-playbook", "-i", inventory, "-e", f"@{variables}",
                            str(CONTAINER_FILES / "create.yml")])
         write_json(self._file, {"containers": containers})
-        network = [[name, containers[name], description] for name, description in plan.network.items()]
-        head.run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
-                  write_json(work / "network.json", network)])
+        self.connect(plan.network)
         self.run(GATEWAY, "nft", gateway_rules(plan.network[GATEWAY]))
         for version in GATEWAY_END:
             self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "fwmark", str(CLIENT_MARK),
@@ -105,6 +104,12 @@ class Containers:
             head.run(["podman", "cp", str((COLLECTION / "plugins/module_utils").resolve()),
                       f"{containers[node.name]}:{_CODE}"])
         write_json(self._file, {"containers": containers, "layout": self._layout(plan)})
+
+    def connect(self, descriptions: Mapping[str, Mapping[str, Any]]) -> None:
+        """Give some of them the network, and exactly the addresses of pods, that their descriptions have."""
+        if network := [[name, self.name_of(name), description] for name, description in descriptions.items()]:
+            self._head.run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
+                            write_json(self._head.work / "network.json", network)])
 
     def write_proxy_rules(self, plan: Plan, action: str) -> None:
         """Do what kube-proxy does on the hosts that keep it. ``action``: see ``files/kube_proxy.py``."""

@@ -11,16 +11,18 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ...module_utils.netfilter.rules.addresses import family_of
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks
-from .export import Export
+from .export import Export, Item, value
 from .nodes import Node
 from .variables import TRAITS
 
 #: The change of a host that the base does not have.
 NEW_HOST = "new"
 _MOST_PODS = 500
+_FLOATING_IPS = "floating IPs"
 
 
 class EarlierNode(NamedTuple):
@@ -31,26 +33,75 @@ class EarlierNode(NamedTuple):
     #: By the name of a variable or a trait.
     hashes: Mapping[str, str]
     floating_ips: Mapping[str, str]
-    pods: Sequence[str]
+    #: By the address of each pod: its NAMESPACE/NAME, which is empty if it is unknown, and then its Services.
+    pods: Mapping[str, Sequence[str]]
     nat_address: str
     #: The variables with expectations.
     lists: Sequence[str]
     #: The texts of its expectations, and the effects that it refuses.
     expectations: Sequence[str] = ()
     refused: Sequence[str] = ()
+    #: The hash of each Service of ``Export.health_checked`` that has a ready endpoint on it.
+    balanced: Mapping[str, str] = {}
 
     @classmethod
     def of(cls, export: Export, node: Node) -> EarlierNode:
         """Describe a Node with its host."""
         calico = CalicoChecks(export, node)
         floating_ips = calico.written_floating_ips()
-        values = {**node.variables, **node.variables.get(TRAITS, {}), TRAITS: None, "floating IPs": floating_ips}
-        hashes = {name: hashlib.sha256(json.dumps(given, sort_keys=True).encode()).hexdigest()[:8]
-                  for name, given in values.items()}
+        values = {**node.variables, **node.variables.get(TRAITS, {}), TRAITS: None, _FLOATING_IPS: floating_ips}
+        hashes = {name: _hash(given) for name, given in values.items()}
+        balanced = {name: _hash_of_service(item) for name, item in export.health_checked.items()
+                    if node.name in _ready_nodes(export, name)}
         pods = [pod for pod, name in export.layout.node_by_pod.items() if name == node.name]
-        return cls(node.host, node.gets_rules, hashes, floating_ips, [*floating_ips.values(), *pods[:_MOST_PODS]],
+        named = {pod: export.names_by_pod.get(pod, [""]) for pod in (*floating_ips.values(), *pods[:_MOST_PODS])}
+        return cls(node.host, node.gets_rules, hashes, floating_ips, named,
                    calico.nat_address(), parts_of(EXPECT, node.variables),
-                   [entry.text for entry in node.expectations], node.refused)
+                   [entry.text for entry in node.expectations], node.refused, balanced)
+
+    def lasting_pods(self, export: Export) -> list[str]:
+        """Return those of its pods of which a later export does not say whether they still run.
+
+        A real node may have them. Without them, the review would miss that a floating IP to one of them is lost.
+        """
+        def is_known(address: str, name: str, *services: str) -> bool:
+            return (export.pods.has_all or address in export.layout.node_by_pod
+                    or bool(name and export.pods.find(name).is_known_in(str(family_of(address))))
+                    or any(service in export.endpoints for service in services))
+
+        return [address for address, names in self.pods.items() if not is_known(address, *names)]
+
+
+def _hash(given: object) -> str:
+    return hashlib.sha256(json.dumps(given, sort_keys=True).encode()).hexdigest()[:8]
+
+
+def _hash_of_service(item: Item) -> str:
+    return _hash([item.get("spec"), value(item, "status", "loadBalancer")])
+
+
+def _ready_nodes(export: Export, service: str) -> set[str]:
+    return {endpoint.node for endpoint in export.endpoints.get(service, ()) if endpoint.ready}
+
+
+def left_by_pods(export: Export, earlier: Mapping[str, EarlierNode],
+                 present: Mapping[str, EarlierNode]) -> dict[str, list[str]]:
+    """Return by host the Services with the traffic policy Local whose last pod there has moved to other nodes.
+
+    The host then drops their connections from outside, and the load balancer stops sending any. That is no fault of
+    the change if it edits neither the Service nor a variable that the host's rules for Services can depend on.
+    """
+    services = defaultdict(list)
+    for name in earlier.keys() & present.keys():
+        old, new = earlier[name], present[name]
+        edited = {variable for variable, _text in old.hashes.items() ^ new.hashes.items()}
+        if any(variable != _FLOATING_IPS and not variable.startswith("calico_nat_") for variable in edited):
+            continue
+        for service in sorted(old.balanced.keys() - new.balanced.keys()):
+            item = export.health_checked.get(service)
+            if item and _hash_of_service(item) == old.balanced[service] and _ready_nodes(export, service):
+                services[new.host].append(service)
+    return dict(services)
 
 
 def changes_of(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> dict[str, str]:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from ipaddress import ip_address
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
@@ -85,6 +86,21 @@ class Export:
             service = value(item, "metadata", "labels", "kubernetes.io/service-name")
             if service and item.get("addressType") in ("IPv4", "IPv6"):
                 self.endpoints[f"{name_of(item).partition('/')[0]}/{service}"] += _endpoints(item)
+
+    @cached_property
+    def names_by_pod(self) -> dict[str, list[str]]:
+        """By the address of each pod: its NAMESPACE/NAME, which is empty if it is unknown, and then its Services."""
+        names = {address: [name] for address, name in self.pods.names_by_address().items()}
+        for service, endpoints in self.endpoints.items():
+            for address in {endpoint.address for endpoint in endpoints}:
+                names.setdefault(address, [""]).append(service)
+        return names
+
+    @cached_property
+    def health_checked(self) -> dict[str, Item]:
+        """The Services whose load balancer uses only nodes with an endpoint, while pods use all endpoints."""
+        return {name_of(item): item for item in self.kinds["Service"] if value(item, "spec", "healthCheckNodePort")
+                and value(item, "spec", "internalTrafficPolicy") != "Local" and not value(item, "spec", "externalIPs")}
 
     def named(self, kind: str, name: str) -> Item:
         """Return an object without a namespace, or an empty dictionary."""

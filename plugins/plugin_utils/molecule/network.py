@@ -45,9 +45,12 @@ def is_in(address: str, networks: Iterable[str]) -> bool:
 class Network:
     """Places addresses on nodes and in pods. An address stays where it was placed first."""
 
-    def __init__(self, export: Export, nodes: Sequence[Node], pools: Sequence[str], blocked: Sequence[str]) -> None:
+    def __init__(self, export: Export, nodes: Sequence[Node], pools: Sequence[str], blocked: Sequence[str],
+                 earlier_pods: Iterable[str] = ()) -> None:
+        """``earlier_pods``: those of the base. A client at one of their addresses would look like that pod."""
         self._nodes, self._pools, self.blocked = nodes, pools, blocked
         self._used = set(_words(json.dumps([export.kinds, [node.variables for node in nodes]]).lower()))
+        self._used.update(earlier_pods)
         self._pod_cidrs = {item["metadata"]["name"]: _pod_cidrs(item) for item in export.kinds["Node"]}
         self._node_addresses = {address for item in export.kinds["Node"] for address in Node("", {}, item).addresses}
         self._pods = [endpoint for endpoints in export.endpoints.values() for endpoint in endpoints
@@ -60,6 +63,7 @@ class Network:
         self._chosen: dict[object, str | None] = {}
         #: The name of a node's interface, if it is not eth0.
         self.interfaces: dict[str, str] = {}
+        self._reviewed: set[str] = set()
         self._nat_addresses: dict[str, set[str]] = defaultdict(set)
 
     def add_endpoint(self, address: str, port: int, node: str) -> None:
@@ -73,6 +77,7 @@ class Network:
 
     def add_for_review(self, node: str, pods: Iterable[str], nat_address: str) -> None:
         """Give a node what a review expects of the real one: routes to its pods, and its address for masquerading."""
+        self._reviewed.add(node)
         for pod in pods:
             self.places.setdefault(pod, (node, ENDPOINTS))
         if as_address(nat_address) and nat_address not in {*self._node_addresses, *self.places}:
@@ -169,10 +174,22 @@ class Network:
                 "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/send_redirects": 0 for name in ("all", interface)}}}
 
     def _servers(self, name: str) -> dict[str, Any]:
+        names = {pod for node, pod in self.places.values() if pod and node == name}
+        if name in self._reviewed:
+            # Only the base may have endpoints on this node.
+            names.add(ENDPOINTS)
         pods = [{"name": pod, "ports": sorted(self._ports[name, pod]),
-                 "addresses": [address for address, place in self.places.items() if place == (name, pod)]}
-                for pod in sorted({pod for node, pod in self.places.values() if pod and node == name})]
+                 "addresses": sorted(address for address, place in self.places.items() if place == (name, pod))}
+                for pod in sorted(names)]
         return {"ports": sorted(self._ports[name, ""]), "pods": pods}
+
+
+def with_pods(description: dict[str, Any], addresses: Iterable[str]) -> dict[str, Any]:
+    """Return the description of a node whose endpoints have these addresses, and no others. Its clients stay."""
+    pods = description["pods"]
+    own = set(addresses).difference(*(pod["addresses"] for pod in pods if pod["name"] != ENDPOINTS))
+    return {**description, "pods": [{**pod, "addresses": sorted(own)} if pod["name"] == ENDPOINTS else pod
+                                    for pod in pods]}
 
 
 def gateway_rules(description: dict[str, Any]) -> str:

@@ -9,7 +9,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_network
-from itertools import product
 from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
@@ -22,11 +21,11 @@ from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
-from .earlier import EarlierNode, changes_of, unseen_moves, weaker_checks
+from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .kept_proxy import nodes_with_stand_in
-from .network import GATEWAY, Network
+from .network import GATEWAY, Network, with_pods
 from .nodes import Node, find_nodes, machine_warnings
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
@@ -42,11 +41,15 @@ class Plan:
 
     hosts: HostChoice
     network: dict[str, dict[str, Any]]
+    #: The same while the rules of the base are written, for the Nodes that then have other pods.
+    earlier_network: dict[str, dict[str, Any]]
     checks: Checks
     #: The Node, or the gateway, and the pod that have each address.
     places: Mapping[str, tuple[str, str]]
     #: See ``unseen_moves``.
     moved_away: Mapping[str, str]
+    #: See ``left_by_pods``.
+    left_by_pods: Mapping[str, Sequence[str]]
     #: What a review must say besides its verdict: the ``warnings``, and the sentences of ``weaker_checks``.
     weaker: Sequence[str]
     #: Whether any host refuses losses.
@@ -83,7 +86,8 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     # A host that loses its rules has a container only for the review.
     tested = [node for node in choice.nodes if node.gets_rules or node.host not in changes]
     with_stand_in = nodes_with_stand_in(export, choice.nodes)
-    network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], with_stand_in, checks)
+    network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], with_stand_in, checks,
+                          [pod for old in earlier.values() for pod in old.pods])
     add_unsent(expected, tested, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
@@ -91,13 +95,26 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
         checks.left_out["differences in values that seem to identify a host"] = choice.identifying
     _note_other_firewalls(export, network, checks)
     names = [node.name for node in choice.nodes]
-    for side, name in product((present, earlier), names):
-        if name in side:
-            network.add_for_review(name, side[name].pods, side[name].nat_address)
+    descriptions, earlier_descriptions = _describe(export, network, names, earlier, present)
     warnings = machine_warnings(export, hosts, nodes)
     weaker = [*map("Warning: {}".format, warnings), *weaker_checks(earlier, present)]
-    return Plan(choice, network.describe(), checks, network.places, unseen_moves(earlier, present, names),
-                weaker, _refuses_losses(expected.values()), with_stand_in, warnings)
+    return Plan(choice, descriptions, earlier_descriptions, checks, network.places,
+                unseen_moves(earlier, present, names), left_by_pods(export, earlier, present), weaker,
+                _refuses_losses(expected.values()), with_stand_in, warnings)
+
+
+def _describe(export: Export, network: Network, names: Sequence[str], earlier: Mapping[str, EarlierNode],
+              present: Mapping[str, EarlierNode]) -> tuple[dict[str, dict[str, Any]], dict[str, dict[str, Any]]]:
+    """Return ``network`` and ``earlier_network`` of a plan. ``names``: the Nodes with a container."""
+    of_base = {name: earlier[name] for name in names if name in earlier}
+    for name in names:
+        if name in present:
+            network.add_for_review(name, present[name].pods, present[name].nat_address)
+    for name, old in of_base.items():
+        network.add_for_review(name, old.lasting_pods(export), old.nat_address)
+    descriptions = network.describe()
+    before = {name: with_pods(descriptions[name], old.pods) for name, old in of_base.items()}
+    return descriptions, {name: before[name] for name in before if before[name] != descriptions[name]}
 
 
 def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
@@ -105,13 +122,14 @@ def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
 
 
 def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations],
-                with_stand_in: Sequence[Node], checks: Checks) -> Network:
+                with_stand_in: Sequence[Node], checks: Checks, earlier_pods: Iterable[str]) -> Network:
     """Add the checks with packets, and return the network that they need. ``nodes``: all with a container."""
     if not tested:
         raise ScenarioError("there is nothing to test, because no host with a container gets rules")
     calico = [CalicoChecks(export, own.node) for own in tested]
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
-    network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
+    network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}),
+                      earlier_pods)
     for own in tested:
         own.place_clients(network)
     _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)

@@ -4,7 +4,8 @@
 
 The file is JSON: [[HOST, CONTAINER, {"links": [...], "bridges": [...], ...}], ...]. inventory/group_vars/containers.yml
 describes the keys. Run it as root on the host of the containers. It keeps what exists, so it can restore the network
-after a container was restarted. Prints a line for each created object. Does not change the network of the host.
+after a container was restarted. Only a pod loses the addresses that its description lacks. Prints a line for each
+created object. Does not change the network of the host.
 """
 
 from __future__ import annotations
@@ -111,31 +112,42 @@ def add_routes(host: Host) -> None:
 def create_pods(host: Host) -> None:
     existing = {line.split()[0] for line in host.inside("ip", "netns", "list").splitlines()}
     for name, pod in host.pods.items():
+        link = POD_INTERFACE_PREFIX + name
         if name not in existing:
-            addresses = pod.get("addresses") or [f"{network}{pod['number']}"
-                                                 for network in host.description["pod_networks"]]
-            create_pod(host, name, POD_INTERFACE_PREFIX + name, addresses)
+            create_pod(host, name, link)
             host.report(f"pod {name}")
+        set_pod_addresses(host, name, link, pod["addresses"] if "addresses" in pod else [
+            f"{network}{pod['number']}" for network in host.description["pod_networks"]])
 
 
-def create_pod(host: Host, name: str, link: str, pod_addresses: list[str]) -> None:
+def create_pod(host: Host, name: str, link: str) -> None:
     host.inside("ip", "netns", "add", name)
     host.inside("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "address", POD_MAC, "netns", name)
     host.ip("link", "set", link, "up")
     host.ip("address", "add", POD_GATEWAY_V6 + "/64", "dev", link, "nodad")
     host.sysctl({f"net/ipv4/conf/{link}/proxy_arp": 1, f"net/ipv4/neigh/{link}/proxy_delay": 0})
-    in_pod = ["link set lo up", "link set eth0 up", f"route add {POD_GATEWAY} dev eth0 scope link"]
-    on_host = []
+    host.inside("ip", "-n", name, "-batch", "-", text="link set lo up\nlink set eth0 up\n")
+
+
+def set_pod_addresses(host: Host, name: str, link: str, wanted: list[str]) -> None:
+    """Give a pod exactly these addresses, with the routes on its node."""
+    shown = json.loads(host.inside("ip", "-n", name, "-j", "address", "show", "dev", "eth0"))[0]["addr_info"]
+    present = {entry["local"] for entry in shown if entry["scope"] == "global"}
+    in_pod, on_host = [], []
+    for address in present.difference(wanted):
+        in_pod.append(f"address delete {address}/{128 if ':' in address else 32} dev eth0")
+        on_host += [f"route delete {address} dev {link}", f"neigh delete {address} dev {link}"]
     for v6, gateway, suffix in ((False, POD_GATEWAY, "/32"), (True, POD_GATEWAY_V6, "/128 nodad")):
-        addresses = [address for address in pod_addresses if (":" in address) == v6]
-        if addresses:
-            in_pod += [f"address add {address}{suffix} dev eth0" for address in addresses]
-            in_pod.append(f"route add default via {gateway} dev eth0")
+        if addresses := [address for address in wanted if (":" in address) == v6 and address not in present]:
+            in_pod += [f"address replace {address}{suffix} dev eth0" for address in addresses]
+            in_pod.append(f"route replace {POD_GATEWAY} dev eth0 scope link")
+            in_pod.append(f"route replace default via {gateway} dev eth0")
             on_host += [f"route replace {address} dev {link}" for address in addresses]
             # The kernel limits the neighbours of all namespaces together, but does not count permanent ones.
             on_host += [f"neigh replace {address} lladdr {POD_MAC} dev {link} nud permanent" for address in addresses]
-    host.inside("ip", "-n", name, "-batch", "-", text="\n".join(in_pod) + "\n")
-    host.inside("ip", "-batch", "-", text="\n".join(on_host) + "\n")
+    if in_pod:
+        host.inside("ip", "-n", name, "-batch", "-", text="\n".join(in_pod) + "\n")
+        host.inside("ip", "-batch", "-", text="\n".join(on_host) + "\n")
 
 
 def server_places(host: Host) -> list[tuple[str, list[str], dict[str, Any]]]:

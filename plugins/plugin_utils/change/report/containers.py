@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 VARIABLE = "NODENET_CONTAINER_REVIEW"
@@ -25,6 +25,8 @@ class ContainerReview(NamedTuple):
     has_all_hosts: bool
     #: The floating IPs that go to a host without a container.
     moved_away: Sequence[str]
+    #: By host: the Services whose losses are accepted there, because their load balancer will no longer use that host.
+    left_by_pods: Mapping[str, Sequence[str]] = {}
 
 
 def container_review() -> ContainerReview | None:

@@ -141,7 +141,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
             continue
         if not record.error:
             fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, record.pins
-        evidence[host] = record.evidence()
+        evidence[host] = _in_container(record.evidence(), host, fleet.containers)
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
@@ -160,6 +160,15 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     _add_choice(fleet)
     _add_expectations(fleet, has_all_hosts)
     return fleet
+
+
+def _in_container(evidence: HostEvidence, host: str, containers: ContainerReview | None) -> HostEvidence:
+    """Return the evidence of a host with the names that a Molecule scenario accepts for it."""
+    if not containers:
+        return evidence
+    lost = {change.service_name for change in evidence.traffic.known_changes if change.is_loss}
+    accepted = [*evidence.gate.accepted, *lost.intersection(containers.left_by_pods.get(host, ()))]
+    return evidence._replace(gate=evidence.gate._replace(accepted=accepted))
 
 
 def _is_beside_proxy(module: ModuleResult) -> bool:

@@ -53,10 +53,29 @@ def test_a_named_pod_that_moves_changes_both_hosts():
     exports = [[*ITEMS, running_pod("mail/smtp-0", f"node{at}", f"10.244.{at}.9")] for at in (3, 4)]
     plan = plan_of(hosts, hosts, *exports, max_hosts=2)
     assert [check.host for check in plan.checks.all if check.kind == "floating IP"] == ["node4"] * 2
-    assert not plan.moved_away and plan.places["10.244.3.9"][0] == "node3"
+    assert not plan.moved_away and "10.244.3.9" not in plan.places
+    assert {name: [pod["addresses"] for pod in description["pods"] if pod["name"] == "endpoints"]
+            for name, description in plan.earlier_network.items()} == {"node3": [["10.244.3.9"]], "node4": [[]]}
     assert plan_of(hosts, hosts, *exports, max_hosts=1).moved_away == {"198.51.100.10": "node4"}
     assert "node4" in [node.host for node in make_plan(exports[1], hosts, Settings()).nodes]
     assert "no running pod mail/smtp-0" in make_plan(ITEMS, hosts, Settings()).checks.failed[0][1]
+
+
+@pytest.mark.parametrize(("before", "after", "hosts", "nodes", "is_accepted"), [
+    ({}, {}, HOSTS, ["node2"], True), ({}, {}, edited("node1", calico_nat_masq=False), ["node2"], True),
+    ({}, {}, HOSTS, [], False), ({}, {}, HOSTS, ["node1"], False),
+    ({}, {"loadBalancerSourceRanges": ["203.0.113.0/24"]}, HOSTS, ["node2"], False),
+    ({}, {}, edited("node1", kube_nat_masquerade_all=True), ["node2"], False),
+    *((spec, spec, HOSTS, ["node2"], False) for spec in (
+        {"healthCheckNodePort": None}, {"internalTrafficPolicy": "Local"}, {"externalIPs": ["198.51.100.2"]}))])
+def test_only_a_health_check_makes_it_harmless_that_pods_leave_a_node(before, after, hosts, nodes, is_accepted):
+    def items(spec, names):
+        local = {"lb": ["198.51.100.1"], "externalTrafficPolicy": "Local", "healthCheckNodePort": 31000, **spec}
+        return [*ITEMS[:5], service(**local),
+                endpoint_slice(*(endpoint(f"10.244.{name[-1]}.5", node=name) for name in names))]
+
+    plan = plan_of(HOSTS, hosts, items(before, ["node1", "node2"]), items(after, nodes))
+    assert (plan.left_by_pods.get("node1") == ["default/web"]) == is_accepted
 
 
 def test_an_endpoint_on_the_host_network_is_tested_or_named():
