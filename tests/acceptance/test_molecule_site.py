@@ -93,7 +93,7 @@ def test_an_ordinary_playbook_passes_until_the_firewall_of_a_group_drops(molecul
         ("node4", "web"), ("node4", "egress")}
 
     write_files(tmp_path, {"site.yml": [{"hosts": "nodes", "tasks": [{"package": {"name": "nginx"}}]}]})
-    assert "give it the tag molecule-notest" in molecule("converge", succeeds=False)
+    assert "add its Debian package to the file packages" in molecule("converge", succeeds=False)
 
 
 @pytest.mark.timeout(1500)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -126,8 +127,9 @@ def test_losses_fail_until_a_commit_accepts_them(tmp_path, archives, ci, playboo
     assert shown and shown in request.output
     assert "```diff" in review and "No container stands for node" in review and "UNMET" not in request.output
     assert request.case.find("failure") is not None
-    assert "The review refuses this change, because it has losses" in review
-    review = request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0]}")
+    assert review.startswith("# Molecule has failed in the step converge\n\n"
+                             "**The review refuses this change, because it has losses")
+    review = request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0].replace('`', '')}")
     assert "losses, which are all accepted" in review and "Verify has passed" in review
     assert "losses, which are all accepted" in request.output.rpartition("Tested on")[2]
     assert "nodenet_plan=" not in request.output
@@ -180,4 +182,8 @@ def test_the_review_names_a_host_that_leaves_weaker_checks_other_tasks_and_a_fai
                  "removes or edits the expectation pods to default/web", "Verify has not run"):
         assert text in review
     review = request.push({}, "Accept\n\nAccept-Loss: node2", succeeds=False)
-    assert "This is accepted" in review and "Verify has failed" in review and "FAILED on node1" in review
+    assert review.startswith("# Molecule has failed in the step verify") and "This is accepted" in review
+    assert review.index("FAILED on node1") < review.index("The review has found")
+    skip = json.loads(re.search(r"settings.yml: .?(\[.*\])", review)[1])
+    review = request.push({"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 2, "skip": skip}})
+    assert review.startswith("# Molecule has passed")

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import configparser
+import os
 from pathlib import Path
 
 
@@ -18,3 +19,22 @@ def configured_paths(file: Path | None, key: str, separator: str) -> list[str]:
         raise ValueError(f"cannot read {file}: {error}") from None
     paths = parser.get("defaults", key, fallback="").strip("\"'").split(separator)
     return [path.strip() for path in paths if path.strip()]
+
+
+def vault_variables(file: Path) -> dict[str, str]:
+    """Return the variables of the environment for the vault passwords that a file names. Raises ``ValueError``.
+
+    A variable that is already set wins. A password that is missing, or that needs a program or a prompt, is left out:
+    Ansible would fail for it, even if nothing that runs is encrypted.
+    """
+    variables = {}
+    for key, separator in (("vault_password_file", "\n"), ("vault_identity_list", ",")):
+        sources = []
+        for entry in configured_paths(file, key, separator):
+            label, at, name = entry.partition("@") if separator == "," and "@" in entry else ("", "", entry)
+            path = file.parent / os.path.expanduser(os.path.expandvars(name))
+            if path.is_file() and path.stat().st_size and not os.access(path, os.X_OK):
+                sources.append(f"{label}{at}{path}")
+        if sources and f"ANSIBLE_{key.upper()}" not in os.environ:
+            variables[f"ANSIBLE_{key.upper()}"] = ",".join(sources)
+    return variables

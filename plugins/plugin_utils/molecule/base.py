@@ -108,7 +108,8 @@ class BaseCheckout(Checkout):
     @cached_property
     def search_paths(self) -> dict[str, str]:
         """Its own directories, and then those of the working tree, which has what ansible-galaxy has installed."""
-        variables = dict(super().search_paths)
+        # Git may neither have nor ignore the file with a vault password.
+        variables = {**self._head.search_paths, **super().search_paths}
         for name in ("ANSIBLE_ROLES_PATH", "ANSIBLE_COLLECTIONS_PATH"):
             if name in variables:
                 own = [str(self._in_copy(Path(path))) for path in variables[name].split(os.pathsep)]

@@ -13,6 +13,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from .ansible_cfg import vault_variables
+from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
 from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment
 from .settings import ScenarioError, Settings, read_settings
 from .variables import InventoryHost
@@ -20,12 +22,6 @@ from .variables import InventoryHost
 #: Seconds for a command that is no playbook of the user.
 _TIME_LIMIT = 1200
 _COLOURS = re.compile("\x1b\\[[0-9;]*m")
-
-
-class PlaybookFailed(ScenarioError):
-    """A playbook has failed. ``lines``: its output."""
-
-    lines: Sequence[str] = ()
 
 
 class Checkout:
@@ -42,19 +38,25 @@ class Checkout:
 
     @cached_property
     def search_paths(self) -> dict[str, str]:
-        """The variables of the environment with which Ansible finds its roles and plugins."""
+        """The variables of the environment with which Ansible finds its roles, plugins and vault passwords."""
         try:
-            return repository_environment(self.project, self.settings)
+            return {**repository_environment(self.project, self.settings),
+                    **vault_variables(self.project / "ansible.cfg")}
         except ValueError as error:
             raise ScenarioError(str(error)) from None
 
     def read_hosts(self) -> dict[str, InventoryHost]:
         """Return the variables of each host, as Ansible evaluates them."""
         path = self.work / "host_variables.json"
-        self.run(isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self.settings, self.work, {},
-                                   {"variables_file": str(path), "molecule_playbook": self.settings.playbook}),
-                 "cannot read the inventory or the playbook. They are read without network access",
-                 variables=self.search_paths)
+        command = isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self.settings, self.work, {},
+                                    {"variables_file": str(path), "molecule_playbook": self.settings.playbook})
+        output: list[str] = []
+        try:
+            self.run_playbook(["timeout", "--verbose", str(_TIME_LIMIT), *command], self.search_paths,
+                              "the inventory or the playbook cannot be read without network access", output.append)
+        except StepFailed:
+            self.show("\n".join(output))
+            raise
         hosts: dict[str, InventoryHost] = read_json(path)
         path.unlink()
         return hosts
@@ -74,23 +76,26 @@ class Checkout:
             raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, advice: str = "",
+    def run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, problem: str = "",
                      show: Callable[[str], None] | None = None) -> str:
-        """Run a playbook, print its output as it comes, and return that.
+        """Run a playbook, print its output as it comes, and return that. Raises ``StepFailed``.
 
-        ``advice`` ends the message of a failure. ``show`` gets the lines instead of the terminal.
+        ``problem`` begins the message of a failure. ``show`` gets the lines instead of the terminal.
         """
-        lines = []
+        lines, failure_file = [], self.work / "failed_task.json"
+        self.work.mkdir(parents=True, exist_ok=True)
+        failure_file.unlink(missing_ok=True)
+        variables = {**environment(self.project), **(variables or {}), FAILURE_FILE: str(failure_file),
+                     "ANSIBLE_CALLBACK_PLUGINS": str(CONTAINER_FILES / "callback_plugins")}
         with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, cwd=self.project,
-                              env={**environment(self.project), **(variables or {})}) as process:
+                              text=True, cwd=self.project, env=variables) as process:
             for line in process.stdout or ():
                 lines.append(_COLOURS.sub("", line.rstrip()))
                 (show or self.show)(f"  | {line.rstrip()}")
         if process.returncode != 0:
-            error = PlaybookFailed(f"the playbook {argv[-1]} has failed. Its output is above{advice}")
-            error.lines = lines
-            raise error
+            task = read_json(failure_file)
+            raise StepFailed(playbook_failure(problem or f"the playbook {Path(argv[-1]).name} has failed",
+                                              task and FailedTask(*task), lines), lines)
         return "\n".join(lines)
 
 

@@ -5,15 +5,21 @@
 
 from __future__ import annotations
 
+import glob
+import json
 from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ...module_utils.messages import first_names
 from .nodes import Node
 from .settings import Settings
 
 #: Seconds to wait for a reply or a refusal. Machines of CI can be slow.
 _TIMEOUT = 5
+#: The kind of the checks of ``node_expect``.
+EXPECTATION = "expectation"
 
 
 @dataclass(frozen=True)
@@ -72,3 +78,15 @@ class Checks:
         waits = {} if request.keys() & {"dropped", "blocked", "no_reply_from"} else {"timeout": _TIMEOUT}
         self.all.append(Check(node.host, kind, subject, name, sender[0], {"from": "/".join(sender), "to": to,
                                                                           **waits, **request}))
+
+
+def ways_out(failed: Sequence[Check]) -> list[str]:
+    """Return what lets a run pass if these checks are meant to fail."""
+    expected = sorted({check.subject for check in failed if check.kind == EXPECTATION})
+    patterns = sorted({f"{glob.escape(check.subject)}: {check.kind}*" for check in failed if check.kind != EXPECTATION})
+    advice = []
+    if expected:
+        advice.append(f"If this is intended, correct or remove these entries of node_expect: {first_names(expected)}")
+    if patterns:
+        advice.append(f"If this is intended, add these patterns to skip in settings.yml: {json.dumps(patterns)}")
+    return advice

@@ -23,13 +23,12 @@ from ...module_utils.trace.model.ranges import intersect, subtract, union
 from ...module_utils.trace.model.values import INTERNET, network_ranges
 from ..common.variables.expect_variables import requested_entry
 from .calico import CalicoChecks
-from .checks import Checks
+from .checks import EXPECTATION, Checks
 from .export import Export
 from .network import GATEWAY, Network
 from .nodes import Node
 from .services import requests_for
 
-_KIND = "expectation"
 #: A container can have none of these addresses.
 _RESERVED = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
 
@@ -122,7 +121,8 @@ class NodeExpectations:
                 source = self._source(network, entry, connection)
                 request = _request(entry, connection, self._place_servers(network, connection, entry.works))
                 to = f"{connection.protocol} {connection.address} {connection.port}"
-                checks.add(self.node, _KIND, entry.subject, network.places[source], to, {"source": source, **request})
+                checks.add(self.node, EXPECTATION, entry.subject, network.places[source], to,
+                           {"source": source, **request})
 
     def _source(self, network: Network, entry: Expectation, connection: ExpectedConnection) -> str:
         """Return the client's address. For any pod, it is a free one beside that of a real pod."""
@@ -170,11 +170,11 @@ def add_unsent(by_host: dict[str, NodeExpectations], tested: Sequence[Node], che
     first_hosts = {entry: own for own in reversed(by_host.values()) for entry in own.node.expectations}
     for entry, first in first_hosts.items():
         if unresolved := next((own for own in by_host.values() if entry in own.problems), None):
-            checks.fail(unresolved.node, _KIND, entry.subject, unresolved.problems[entry])
+            checks.fail(unresolved.node, EXPECTATION, entry.subject, unresolved.problems[entry])
         elif entry in first.external_names:
             checks.left_out["expectations for an ExternalName, whose address only DNS knows"].add(entry.subject)
         elif entry not in sent:
-            checks.fail(first.node, _KIND, entry.subject, _why_unsent(entry, by_host))
+            checks.fail(first.node, EXPECTATION, entry.subject, _why_unsent(entry, by_host))
 
 
 def _why_unsent(entry: Expectation, by_host: Mapping[str, NodeExpectations]) -> str:

@@ -16,29 +16,40 @@ from typing import Any
 
 from ...module_utils.messages import first_names, join_first, printable
 from ...module_utils.trace.compare.effects import LOSSES
-from ..change.judge.accepted_names import AcceptedNames
+from ..change.judge.accepted_names import AcceptedNames, without_codes
+from ..change.judge.gate import REFUSING
 from ..change.report import containers as of_report
 from ..common.report.host_ranges import compact_hosts
 from ..common.report.junit import FAILURE, SKIPPED, Case
+from ..common.variables.entry_lists import EXPECT
 from .base import BaseCheckout
-from .checkout import Checkout, PlaybookFailed, read_json
+from .checkout import Checkout, read_json
+from .failure import Failure, StepFailed
 from .isolation import review_command
 from .plan import Plan
 from .review_files import ReviewFiles, ScenarioResult
 from .settings import Settings
 
 _CASE = "review of the change"
+_REFUSES = "The review refuses this change"
 _ONLY_OURS = "A task has failed in check mode, so this review has run only the tasks with the tag nodenet"
 #: The name that accepts a change without a review.
 _NO_REVIEW = "no-review"
 _HOW_TO_ACCEPT = "If this is intended, end a commit message with this line: Accept-Loss: {}"
-_tasks = re.compile(r"(?ms)^  \| (?:TASK|RUNNING HANDLER) \[([^\n]*)\] \**$"
-                    r"(.*?)(?=^  \| (?:TASK|RUNNING|PLAY) )").findall
+_tasks = re.compile(r"(?ms)^(?:TASK|RUNNING HANDLER) \[([^\n]*)\] \**$(.*?)(?=^(?:TASK|RUNNING|PLAY) )").findall
 _without_colours = partial(re.compile("\x1b\\[[0-9;]*m").sub, "")
 
 
+class ReviewRefused(StepFailed):
+    """The change may not pass. ``case``: for the JUnit file."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure)
+        self.case = Case(_CASE, FAILURE, "refused", [failure.cause, *failure.details, *failure.advice])
+
+
 class ChangeReview:
-    """The review of one scenario. Methods raise ``ScenarioError``."""
+    """The review of one scenario. Methods raise ``ScenarioError``, and ``ReviewRefused`` if the change may not pass."""
 
     def __init__(self, head: Checkout, base: BaseCheckout, plan: Plan) -> None:
         self._head, self._base, self._plan = head, base, plan
@@ -49,24 +60,24 @@ class ChangeReview:
     def leave_out(self, reason: str) -> Case:
         """Save why there is no review. That fails if the variables refuse losses."""
         text = f"This change has no review, so it may have losses. {reason}"
-        is_refused = (self._plan.refuses_losses and not self._accepted.covering([_NO_REVIEW])
-                      and not self._base.is_before_first_use())
-        if is_refused:
-            text += f". The variables refuse {LOSSES}, so it fails. {_HOW_TO_ACCEPT.format(_NO_REVIEW)}"
-        result = ScenarioResult(text, self._differences())
-        self._files.save(result)
-        self._head.show(f"{'ERROR' if is_refused else 'WARNING'}: {result.lines[0]}")
-        return Case(_CASE, FAILURE if is_refused else SKIPPED, "not reviewed", result.lines[:1])
+        self._files.save(ScenarioResult(text, self._differences()))
+        if (self._plan.refuses_losses and not self._accepted.covering([_NO_REVIEW])
+                and not self._base.is_before_first_use()):
+            raise ReviewRefused(Failure(f"{text}. The variables refuse {LOSSES}, so it fails",
+                                        [_HOW_TO_ACCEPT.format(_NO_REVIEW)]))
+        self._head.show(f"WARNING: {printable(text)}")
+        return Case(_CASE, SKIPPED, "not reviewed", [printable(text)])
 
     def run(self, hosts: Mapping[str, str], with_rules: Collection[str], skip_tags: Sequence[str]) -> Case:
         """Return the result. ``hosts``: the container of each. ``with_rules``: those that the base has written."""
         plan, settings = self._plan, self._head.settings
         notes = list(map(printable, _notes(plan, self._base)))
-        about = of_report.ContainerReview(notes, not (plan.hosts.same_as or plan.hosts.untested), list(plan.moved_away))
+        about = of_report.ContainerReview(notes, not (plan.hosts.same_as or plan.hosts.untested), list(plan.moved_away),
+                                          plan.left_by_pods)
         check = partial(self._check, hosts, skip_tags)
         output: list[str] = []
         failure, path = check(settings, about, output.append)
-        other_tasks = _changing_tasks(output) if settings.playbook else []
+        other_tasks = changing_tasks(output) if settings.playbook else []
         if failure and settings.playbook and not _is_refusal(path and read_json(path)):
             # Many roles fail in check mode on a new host, for example for a service that they have not installed.
             # The first summary then has losses only for lack of that host, so only the error is shown.
@@ -76,39 +87,54 @@ class ChangeReview:
             if second[1]:
                 (failure, path), output = second, repeated
         self._head.show("\n".join(output))
-        if path:
-            case = self._judge(path, with_rules, other_tasks)
-        else:
-            case = self.leave_out("The playbook has failed in check mode" if failure else
-                                  "In check mode, no role of metal.nodenet has saved one. The log has the diff")
-        if failure and case.outcome != FAILURE:
+        # No name accepts a playbook that fails, so that comes before any refusal.
+        if failure and not _is_refusal(path and read_json(path)):
+            self._files.save(ScenarioResult("The review is incomplete", self._differences(), *_formats_of(path)))
             raise failure
-        return case
+        if not path:
+            return self.leave_out("In check mode, no role of metal.nodenet has saved one. The log has the diff")
+        return self._judge(path, with_rules, other_tasks)
 
     def _judge(self, path: Path, with_rules: Collection[str], other_tasks: Sequence[str]) -> Case:
         """Save the review in a file with its verdict, and return that."""
         saved = read_json(path)
         left = sorted({*with_rules}.difference(saved["failed"], *(group["hosts"] for group in saved["groups"])))
         refused = [host for host in left if not self._accepted.covering([host])]
-        notes = [*([self._about_left_hosts(left, refused)] if left else ()), *self._differences()]
-        reasons = _losses_in(saved)
-        verdict = "The review refuses this change" if refused else _verdict_of(saved)
-        if refused:
-            reasons.insert(0, notes[0])
-            self._head.show(f"ERROR: {notes[0]}")
+        accepted = [host for host in left if host not in refused]
+        notes = [*([f"{self._about_left_hosts(accepted)}. This is accepted"] if accepted else ()), *self._differences()]
         if other_tasks:
             notes.append("These other tasks would change something, which only verify tests: "
                          f"{join_first(other_tasks, 10)}")
-        self._files.save(ScenarioResult(verdict, notes, *(path.with_suffix(suffix).read_text(encoding="utf-8")
-                                                          for suffix in (".md", ".html"))))
+        verdict = _REFUSES if refused else _verdict_of(saved)
+        self._files.save(ScenarioResult(verdict, notes, *_formats_of(path)))
         self._head.show(f"Review of the change: {self._files.path.with_suffix('.html')}")
-        return Case(_CASE, FAILURE if refused or _is_refusal(saved) else "", "refused", reasons)
+        if refused or _is_refusal(saved):
+            raise ReviewRefused(self._refusal(verdict, saved["verdict"], refused))
+        return Case(_CASE, "", "", [])
 
-    def _about_left_hosts(self, left: Sequence[str], refused: Sequence[str]) -> str:
+    def _refusal(self, verdict: str, data: Mapping[str, Any], left: Sequence[str]) -> Failure:
+        """``data``: the verdict in the role's review. ``left``: the hosts that the playbook leaves unaccepted."""
+        harms = [harm for harm in data["harms"] if harm["ruling"] == "refused"]
+        reasons = [f"{harm['subject'] or harm['kind']} on {compact_hosts(harm['hosts'])}: {harm['text']}"
+                   for harm in harms]
+        if left:
+            reasons.insert(0, self._about_left_hosts(left))
+        subjects, advice = {harm["subject"] for harm in harms}, []
+        if "" in subjects:
+            advice.append("No name accepts a gap in the review, or another effect than a loss. Correct its cause, or "
+                          f"take that effect out of these variables: {', '.join(REFUSING)}")
+        else:
+            names = without_codes(data["accept"], {harm["subject"] for harm in data["harms"]})
+            advice.append(_HOW_TO_ACCEPT.format(", ".join([*left, *names])))
+        if expected := subjects & {entry.subject for node in self._plan.nodes for entry in node.expectations}:
+            advice.insert(0, f"Verify also sends {first_names(sorted(expected))}. So if that may break, correct or "
+                             f"remove its entry in {EXPECT}")
+        return Failure(f"{verdict}: {reasons[0]}", advice, reasons[1:])
+
+    def _about_left_hosts(self, left: Sequence[str]) -> str:
         alike = [host for host, tested in self._plan.hosts.same_as.items() if tested in left]
-        ruling = _HOW_TO_ACCEPT.format(", ".join(refused)) if refused else "This is accepted"
         return printable(f"The playbook no longer writes to {compact_hosts([*left, *alike])}, whose rules then stay as "
-                         f"they are. {ruling}")
+                         "they are")
 
     def _differences(self) -> list[str]:
         notes = list(self._plan.weaker)
@@ -119,7 +145,7 @@ class ChangeReview:
 
     def _check(self, hosts: Mapping[str, str], skip_tags: Sequence[str], settings: Settings,
                about: of_report.ContainerReview,
-               show: Callable[[str], None]) -> tuple[PlaybookFailed | None, Path | None]:
+               show: Callable[[str], None]) -> tuple[StepFailed | None, Path | None]:
         """Return the error of the playbook and the file of its review, as far as there are any."""
         work = self._work / ("ours" if _ONLY_OURS in about.notes else "all")
         shutil.rmtree(work, ignore_errors=True)
@@ -128,8 +154,8 @@ class ChangeReview:
         try:
             self._head.run_playbook(review_command(settings, work, hosts, accepted, skip_tags),
                                     {**self._head.search_paths, of_report.VARIABLE: json.dumps(about)},
-                                    ". It has run in check mode, to review the change", show)
-        except PlaybookFailed as error:
+                                    "the playbook has failed in check mode, which reviews the change", show)
+        except StepFailed as error:
             failure = error
         # A role other than node adds its name.
         return failure, min(work.glob(f"nodenet/{of_report.NAME}*.json"), key=lambda path: path.stem, default=None)
@@ -140,8 +166,9 @@ def _is_refusal(saved: Any) -> bool:
     return bool(saved and saved["verdict"]["refused"] and not saved["failed"])
 
 
-def _losses_in(saved: Any) -> list[str]:
-    return [f"LOSS: {change['text']}" for change in saved["changes"] if change["loss"] and not change["accepted"]]
+def _formats_of(path: Path | None) -> list[str]:
+    """Return the role's review as Markdown and as a page."""
+    return [path.with_suffix(suffix).read_text(encoding="utf-8") for suffix in (".md", ".html")] if path else []
 
 
 def _verdict_of(saved: Any) -> str:
@@ -149,7 +176,7 @@ def _verdict_of(saved: Any) -> str:
     if saved["failed"]:
         return "The review is incomplete, because a host has failed"
     if saved["verdict"]["refused"]:
-        return f"The review refuses this change{', because it has losses' if 'refused' in rulings else ''}"
+        return f"{_REFUSES}{', because it has losses' if 'refused' in rulings else ''}"
     if "reported" in rulings:
         return "The review has found losses, which the variables do not refuse"
     if rulings:
@@ -157,11 +184,11 @@ def _verdict_of(saved: Any) -> str:
     return f"The review {'may have missed losses' if saved['verdict']['result'] == 'unknown' else 'has found no loss'}"
 
 
-def _changing_tasks(output: Sequence[str]) -> list[str]:
-    """Return the tasks of other roles that a run in check mode has printed as changed."""
-    tasks = _tasks(_without_colours("\n".join(output)))
+def changing_tasks(output: Sequence[str]) -> list[str]:
+    """Return the tasks of other roles that a playbook has printed as changed."""
+    tasks = _tasks(_without_colours("\n".join(line.removeprefix("  | ") for line in output)))
     return list(dict.fromkeys(name for name, results in tasks
-                              if "\n  | changed: " in results and not name.startswith("metal.nodenet.")))
+                              if "\nchanged: " in results and not name.startswith("metal.nodenet.")))
 
 
 def _notes(plan: Plan, base: BaseCheckout) -> Iterator[str]:
@@ -173,5 +200,8 @@ def _notes(plan: Plan, base: BaseCheckout) -> Iterator[str]:
         yield f"No container stands for {compact_hosts(list(plan.hosts.untested))}"
     if moves := [f"{address} to {host}" for address, host in plan.moved_away.items()]:
         yield f"These floating IPs move to a host without a container, and are not judged: {first_names(moves)}"
+    for host in (node.host for node in plan.nodes if node.host in plan.left_by_pods):
+        yield (f"The pods of {first_names(plan.left_by_pods[host])} have left {host}. With the traffic policy Local, "
+               "their load balancer no longer uses that node, so its losses are accepted")
     if shared := base.unversioned():
         yield f"Git does not have {first_names(shared)}, so no change there is reviewed"

@@ -3,44 +3,67 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Writes ``review.md`` and ``review.html`` of a scenario: the result of the whole run, and then the role's review.
 
-A CI job shows only this Markdown in its summary. So each step writes both files again with what it has found.
+A CI job shows only this Markdown in its summary. So each step writes both files again with what it has found,
+and the first lines say whether the run has passed, or else why not.
 """
 
 from __future__ import annotations
 
 import html
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ...module_utils.messages import printable
 from ..change.report.containers import NAME
-from ..common.report.markdown import as_text, code_block
+from ..common.report.markdown import as_text, bullets, code_block
 from .checkout import Checkout, read_json
+from .failure import Failure
 from .isolation import write_json
 
 _MOST_LINES = 60
-_EMPTY_PAGE = ('<!doctype html>\n<html lang="en"><meta charset="utf-8"><title>No review</title>\n'
-               "<header><h1>No review</h1></header></html>\n")
+_EMPTY_PAGE = ('<!doctype html>\n<html lang="en"><meta charset="utf-8"><title>Molecule</title>\n'
+               "<header></header></html>\n")
 
 
 class ScenarioResult(NamedTuple):
     """What stands before the role's review. Sentences have no full stop."""
 
-    verdict: str
+    verdict: str = "The review has not run"
     #: What that review does not show, or what makes it weaker.
     notes: Sequence[str] = ()
     #: The role's review in both formats; empty if there is none.
     markdown: str = ""
     page: str = ""
-    #: The result of the last step, and the lines that explain it.
-    tests: str = "Verify has not run"
-    details: Sequence[str] = ()
+    #: Empty until verify has passed.
+    tests: str = ""
+    #: The first step that has failed, and the fields of its ``Failure``.
+    failed_step: str = ""
+    failure: Sequence[Any] = ("",)
 
     @property
-    def lines(self) -> list[str]:
-        """The result for a terminal."""
-        return [printable(" ".join(text.split())) for text in (self.verdict, self.tests, *self.notes)]
+    def title(self) -> str:
+        """The result of the whole run."""
+        if self.failed_step:
+            return f"Molecule has failed in the step {self.failed_step}"
+        return "Molecule has passed" if self.tests else "Molecule has not finished"
+
+    @property
+    def cause(self) -> list[str]:
+        """The first cause of a failure, and the ways out. Without a failure, the verdict."""
+        failure = Failure(*self.failure)
+        return _sentences([failure.cause, *failure.advice] if self.failed_step else [self.verdict])
+
+    @property
+    def remarks(self) -> list[str]:
+        """What else is known. A good verdict must not stand before the cause of a failure, or look like the result."""
+        is_stated = self.cause[0].startswith(_sentences([self.verdict])[0])
+        tests = self.tests or ("" if self.failed_step == "verify" else "Verify has not run")
+        return _sentences(filter(None, ["" if is_stated else self.verdict, tests, *self.notes]))
+
+
+def _sentences(texts: Iterable[str]) -> list[str]:
+    return [printable(" ".join(text.split())) for text in texts]
 
 
 class ReviewFiles:
@@ -49,15 +72,11 @@ class ReviewFiles:
     def __init__(self, head: Checkout) -> None:
         self.path, self._state = head.settings_file.with_name(f"{NAME}.md"), head.work / "result.json"
 
-    def remove(self) -> None:
-        """Remove the files of an earlier run, which must not pass for those of this one."""
-        for path in (self.path, self.path.with_suffix(".html"), self._state):
-            path.unlink(missing_ok=True)
-
     def read(self) -> ScenarioResult | None:
         """Return what an earlier step of this run has saved."""
         fields = read_json(self._state)
-        return ScenarioResult(*fields) if fields else None
+        # An earlier version, whose containers may still run, has saved a list.
+        return ScenarioResult(**fields) if isinstance(fields, dict) else None
 
     def take(self) -> ScenarioResult | None:
         """Return the same at the end of the run. The files stay."""
@@ -67,21 +86,31 @@ class ReviewFiles:
 
     def save(self, result: ScenarioResult) -> None:
         """Write both files."""
-        write_json(self._state, result)
-        (verdict, tests, *notes), details = result.lines, list(map(printable, result.details[:_MOST_LINES]))
-        _write(self.path, ["# Result", "", f"**{as_text(verdict)}**", "", f"**{as_text(tests)}**", "",
+        write_json(self._state, result._asdict())
+        (cause, *advice), details = result.cause, list(map(printable, Failure(*result.failure).details[:_MOST_LINES]))
+        _write(self.path, [f"# {result.title}", "", f"**{as_text(cause)}**", "",
+                           *(f"{as_text(text)}\n" for text in advice),
                            *(code_block("text", details) if details else ()),
-                           *(f"- {as_text(note)}" for note in notes), "", result.markdown])
-        before, header, after = (result.page or _EMPTY_PAGE).partition("</header>")
+                           *bullets(result.remarks), "", result.markdown])
+        before, header, after = (result.page or _EMPTY_PAGE).partition("<header>")
         _write(self.path.with_suffix(".html"), [
-            before, *(f"<p><strong>{html.escape(text)}</strong></p>" for text in (verdict, tests)),
+            before + header, f"<h1>{result.title}</h1>", f"<p><strong>{html.escape(cause)}</strong></p>",
+            *(f"<p>{html.escape(text)}</p>" for text in advice),
             *([f"<pre>{html.escape(chr(10).join(details))}</pre>"] if details else ()),
-            *(f"<p>{html.escape(note)}</p>" for note in notes), header + after])
+            *(f"<p>{html.escape(text)}</p>" for text in result.remarks), after])
 
-    def add_tests(self, text: str, details: Sequence[str] = ()) -> None:
-        """Save the result of a later step, if this run has a base."""
-        if result := self.read():
-            self.save(result._replace(tests=text, details=details))
+    def add_failure(self, step: str, failure: Failure) -> None:
+        """Save why a step has failed, unless an earlier one has."""
+        self._end_step(step, tests="", failed_step=step, failure=failure)
+
+    def add_success(self, tests: str) -> None:
+        """Save that verify has passed, unless an earlier step has failed."""
+        self._end_step("verify", tests=tests, failed_step="", failure=Failure(""))
+
+    def _end_step(self, step: str, **fields: Any) -> None:
+        result = self.read() or ScenarioResult()
+        if result.failed_step in ("", step):
+            self.save(result._replace(**fields))
 
 
 def _write(path: Path, lines: Sequence[str]) -> None:

@@ -26,10 +26,12 @@ from ..common.report.junit import FAILURE, Case
 from ..common.variables.entry_lists import EXPECT
 from .base import BASE, BaseCheckout
 from .causes import find_causes
-from .checkout import Checkout, PlaybookFailed, read_json
+from .checkout import Checkout, read_json
+from .checks import ways_out
 from .containers import Containers
 from .earlier import EarlierNode
 from .export import Export
+from .failure import Failure, StepFailed
 from .isolation import (
     converge_command,
     write_json,
@@ -37,8 +39,8 @@ from .isolation import (
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
 from .plan import Plan, failures, make_plan, summary
-from .review import ChangeReview
-from .review_files import ReviewFiles
+from .review import ChangeReview, ReviewRefused, changing_tasks
+from .review_files import ReviewFiles, ScenarioResult
 from .sending import send_checks
 from .settings import ScenarioError, Settings
 from .variables import TRAITS, variable_problems
@@ -48,8 +50,6 @@ _LAST_LINES = 60
 #: Molecule skips this tag in the step idempotence, which runs the playbook of converge.
 _OF_IDEMPOTENCE = "molecule-idempotence-notest"
 _INVALID = (ValueError, KeyError, TypeError, AttributeError)
-_HOW_TO_SKIP = (". If a task cannot work in a container, give it the tag molecule-notest, or add one of its tags to "
-                "skip_tags in settings.yml. If a package is missing, add it to the file packages beside settings.yml")
 
 
 class Scenario:
@@ -67,6 +67,7 @@ class Scenario:
         self._containers = Containers(self._head, molecule.get("NODENET_DEBIAN_RELEASE", "bookworm"))
         self._revision, self._files = molecule.get(BASE, ""), ReviewFiles(self._head)
         self._show, self._skip_tags = show, skip_tags
+        self._is_repetition = _OF_IDEMPOTENCE in skip_tags
         self._cases: list[Case] = []
 
     def run(self, step: str, check_mode: bool = False) -> bool:
@@ -84,10 +85,10 @@ class Scenario:
             if any(case.outcome == FAILURE for case in self._cases):
                 write_cases(self._directory, self._cases)
             else:
-                output = error.lines[-_LAST_LINES:] if isinstance(error, PlaybookFailed) else ()
+                output = error.lines[-_LAST_LINES:] if isinstance(error, StepFailed) else ()
                 write_error(self._directory, step, *str(error).splitlines(), *output)
-                if self._revision:
-                    self._files.add_tests(f"The step {step} has failed", [*str(error).splitlines(), *output[-20:]])
+            if self._revision:
+                self._files.add_failure("idempotence" if self._is_repetition else step, Failure.of(error))
             raise
         if step == "verify":
             write_cases(self._directory, self._cases)
@@ -99,15 +100,15 @@ class Scenario:
     def create(self) -> bool:
         """Start and connect the containers."""
         if self._revision:
-            self._files.remove()
+            self._files.save(ScenarioResult())
         self._containers.create(self._plan)
         return True
 
     def converge(self) -> bool:
         """Run apply or the user's playbook. It has changed something if it says so, or if the rules then differ."""
-        containers, reviews = self._containers, self._revision and _OF_IDEMPOTENCE not in self._skip_tags
+        containers, reviews = self._containers, self._revision and not self._is_repetition
         if reviews:
-            self._files.remove()
+            self._files.save(ScenarioResult())
         # Other variables can choose other hosts.
         is_outdated = not containers.fit(self._plan)
         if is_outdated:
@@ -121,22 +122,22 @@ class Scenario:
         containers.note(_digest(self._plan))
         # Molecule reads the recap in the same way.
         has_changed = is_outdated or before != after or re.search("changed=[1-9]", output) is not None
-        if has_changed and _OF_IDEMPOTENCE in self._skip_tags:
-            self._files.add_tests("The step idempotence has failed: a second run of the playbook changes something")
+        if has_changed and self._is_repetition and self._revision:
+            self._files.add_failure("idempotence", _second_change(output))
         return has_changed
 
     def _write(self, checkout: Checkout, hosts: Mapping[str, str], lists: Sequence[str]) -> str:
         """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""
         containers, settings = self._containers, checkout.settings
         containers.note("an unfinished playbook")
-        if _OF_IDEMPOTENCE not in self._skip_tags:
+        if not self._is_repetition:
             containers.write_proxy_rules(self._plan, "write")
         names = {host: containers.name_of(node) for host, node in hosts.items()}
         command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
         # A review within the playbook must offer no pin.
         variables = {**checkout.search_paths, VARIABLE: json.dumps(ContainerReview([], True, []))}
-        output = checkout.run_playbook(command, variables, _HOW_TO_SKIP if settings.playbook else "")
-        if settings.playbook and _OF_IDEMPOTENCE not in self._skip_tags:
+        output = checkout.run_playbook(command, variables)
+        if settings.playbook and not self._is_repetition:
             self._refuse_flush(hosts, output)
         if settings.playbook:
             containers.write_proxy_rules(self._plan, "restore")
@@ -158,38 +159,40 @@ class Scenario:
         """Give the containers the rules of the base, and review the working tree on them."""
         containers, plan = self._containers, self._plan
         review = ChangeReview(self._head, self._base, plan)
-        if problem := self._earlier["problem"] or self._write_base():
-            if containers.content:
-                containers.create(plan)
-            case = review.leave_out(f"The base {self._base.commit[:12]} cannot converge, so the scenario can only test "
-                                    f"fresh containers. The cause: {self._base.as_in_head(problem)}")
-        else:
-            hosts = {node.host: containers.name_of(node.name) for node in plan.nodes}
-            with_rules = [node.host for node in plan.nodes if containers.ask(node.name, "written")]
-            case = review.run(hosts, with_rules, self._skip_tags)
+        try:
+            if problem := self._earlier["problem"] or self._write_base():
+                if containers.content:
+                    containers.create(plan)
+                case = review.leave_out(f"The base {self._base.commit[:12]} cannot converge, so the scenario can only "
+                                        f"test fresh containers. The cause: {self._base.as_in_head(problem)}")
+            else:
+                hosts = {node.host: containers.name_of(node.name) for node in plan.nodes}
+                with_rules = [node.host for node in plan.nodes if containers.ask(node.name, "written")]
+                case = review.run(hosts, with_rules, self._skip_tags)
+        except ReviewRefused as refusal:
+            self._cases.append(refusal.case)
+            raise
         write_json(self._base.work / "case.json", case)
-        if case.outcome == FAILURE:
-            self._cases.append(case)
-            raise ScenarioError(f"the review refuses this change, see above or {self._directory / 'review.md'}")
 
     def _write_base(self) -> str:
         """Return why the containers cannot get the rules of the base. After a refusal, they still have them."""
-        containers, commit = self._containers, self._base.commit
+        containers, commit, plan = self._containers, self._base.commit, self._plan
         if containers.content == commit:
             return ""
         if containers.content:
-            containers.create(self._plan)
-        nodes = {node.name: old for node in self._plan.nodes if (old := self._earlier_nodes.get(node.name))}
+            containers.create(plan)
+        nodes = {node.name: old for node in plan.nodes if (old := self._earlier_nodes.get(node.name))}
         if not nodes:
             return "it has none of the hosts with a container"
         self._show(f"Writing the rules of the base {commit[:12]}")
+        containers.note("the pods of the base")
+        containers.connect(plan.earlier_network)
         try:
             self._write(self._base, {old.host: name for name, old in nodes.items()},
                         [name for old in nodes.values() for name in old.lists])
-        except PlaybookFailed:
-            return "its playbook has failed, see the log"
         except ScenarioError as error:
             return str(error)
+        containers.connect({name: plan.network[name] for name in plan.earlier_network})
         containers.note(commit)
         return ""
 
@@ -214,11 +217,9 @@ class Scenario:
             headline, *details = failures(failed, causes)
             for line in details:
                 self._show(line)
-            if self._revision:
-                self._files.add_tests(f"Verify has failed: {headline}", details)
-            raise ScenarioError(headline)
+            raise StepFailed(Failure(headline, ways_out([check for check, _result in failed]), details))
         if self._revision:
-            self._files.add_tests(f"Verify has passed all {len(plan.checks.all)} checks")
+            self._files.add_success(f"Verify has passed all {len(plan.checks.all)} checks")
         return False
 
     def destroy(self) -> bool:
@@ -226,7 +227,7 @@ class Scenario:
         shutil.rmtree(self._work / "base", ignore_errors=True)
         changed, result = self._containers.destroy(), self._files.take()
         if result and self._revision:
-            self._show("\n".join([*result.lines, f"See {self._files.path}"]))
+            self._show("\n".join([result.title, *result.cause, *result.remarks, f"See {self._files.path}"]))
         return changed
 
     @cached_property
@@ -292,6 +293,15 @@ def _nodes_of(base: BaseCheckout) -> dict[str, EarlierNode]:
         if problem := next((text for host in hosts.values() for text in variable_problems(host, base.settings)), ""):
             raise ScenarioError(problem) from None
         raise
+
+
+def _second_change(output: str) -> Failure:
+    """``output``: that of the step idempotence."""
+    cause = "a second run of the playbook changes something"
+    if tasks := changing_tasks(output.splitlines()):
+        return Failure(f"{cause}, in these tasks: {first_names(tasks)}",
+                       [f"If a task must change each time, give it the tag {_OF_IDEMPOTENCE}"])
+    return Failure(cause)
 
 
 def _flush_message(missing: Mapping[str, Sequence[str]], output: str) -> str:

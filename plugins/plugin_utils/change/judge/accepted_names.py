@@ -128,6 +128,12 @@ def _usual_form(name: str) -> str:
     return name
 
 
+def without_codes(exact_names: Iterable[str], subjects: Collection[str]) -> list[str]:
+    """Return exact names, with only the subject of each that has one of these."""
+    bare = {name: name.partition("@")[0] for name in exact_names}
+    return [subject if subject in subjects else name for name, subject in bare.items()]
+
+
 def accept_option(names: Iterable[str]) -> str:
     """Return the arguments of ``ansible-playbook`` that accept these names, for a shell."""
     names = sorted({_NOT_IN_COMMANDS.sub("*", name) for name in names})

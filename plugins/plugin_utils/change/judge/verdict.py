@@ -32,7 +32,7 @@ from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
-from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups
+from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
 from .evidence import HostEvidence
 from .expected.grades import Grade
 from .expected.outcomes import ExpectationResult, judge_expectations
@@ -158,9 +158,7 @@ class Verdict:
         """Return the names in these arguments. ``is_bare``: without the codes, where a subject is enough."""
         if not any(harm.subject and harm.is_shown for harm in self.refused):
             return []
-        subjects = {harm.subject for harm in self.harms} if is_bare else set()
-        bare = {name: name.partition("@")[0] for name in self.exact_names}
-        return [subject if subject in subjects else name for name, subject in bare.items()]
+        return without_codes(self.exact_names, {harm.subject for harm in self.harms} if is_bare else set())
 
     def harms_of(self, subjects: Iterable[str], hosts: Collection[str]) -> list[Harm]:
         """Return the harms of some subjects that concern some of the hosts."""

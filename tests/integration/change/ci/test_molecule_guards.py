@@ -14,11 +14,15 @@ import shutil
 import socket
 import subprocess
 import sys
+import textwrap
 from xml.etree import ElementTree
 
 import ansible.constants as C
 import pytest
 import yaml
+from ansible.parsing.vault import VaultLib, VaultSecret
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.failure import StepFailed
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import (
     converge_command,
     environment,
@@ -161,6 +165,30 @@ def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_
         {"raw": "true", "delegate_to": "node-2"}]}])
     assert done.returncode != 0
     assert "has no container. Give a task that is delegated to it the tag molecule-notest" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_the_vault_password_of_ansible_cfg_is_used_and_the_failed_task_is_named(tmp_path):
+    secret = VaultLib().encrypt("invented", VaultSecret(b"password")).decode()
+    tasks = [{"block": [{"name": "Rescued", "fail": None}], "rescue": [{"debug": None}]},
+             {"name": "Decrypt", "debug": {"msg": "{{ token }}"}}, {"name": "Last", "fail": {"msg": "the end"}}]
+    write_files(tmp_path, {
+        "ansible.cfg": "[defaults]\nvault_password_file = .password\n", "cluster.json": "", "hosts": "node-1",
+        "settings.yml": {"inventory": "hosts", "cluster": "cluster.json", "playbook": "site.yml"},
+        "group_vars/all.yml": "token: !vault |\n" + textwrap.indent(secret, "  "),
+        "site.yml": [{"hosts": "all", "gather_facts": False, "tasks": tasks}]})
+
+    def failure():
+        head = Checkout(tmp_path, tmp_path / "settings.yml", tmp_path / "work", print)
+        with pytest.raises(StepFailed) as raised:
+            head.run_playbook(converge_command(head.settings, head.work, {"node-1": "none"}, []), head.search_paths)
+        return raised.value.failure
+
+    cause, advice, _details = failure()
+    assert "in the task Decrypt" in cause and "ANSIBLE_VAULT_PASSWORD_FILE" in advice[0]
+    (tmp_path / ".password").write_text("password")
+    assert failure() == ("the playbook site.yml has failed: on node-1, in the task Last: the end", [], ())
 
 
 def test_the_playbook_has_ansibles_default_directories_and_no_time_limit(tmp_path):
