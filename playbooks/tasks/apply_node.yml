@@ -12,9 +12,10 @@
         selects_objects: "{{ nodenet_select | default(none) is truthy }}"
       register: fleet_decision
 
+    # To find the files that these tasks import, ansible-core 2.18 evaluates the path again without the host's variables.
     - name: Change the rules
       ansible.builtin.include_tasks: >-
-        ../../roles/node/tasks/guard/{{ 'tried' if fleet_snapshot.has_trials else 'untried' }}_write.yml
+        ../../roles/node/tasks/guard/{{ 'tried' if fleet_snapshot.has_trials | default(true) else 'untried' }}_write.yml
       when: fleet_decision.writes
 
     # If the node was written, this task and the next one only return their results.
