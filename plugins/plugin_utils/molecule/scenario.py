@@ -109,6 +109,8 @@ class Scenario:
         containers, reviews = self._containers, self._revision and not self._is_repetition
         if reviews:
             self._files.save(ScenarioResult())
+        for warning in self._plan.warnings:
+            self._show(f"WARNING: {warning}")
         # Other variables can choose other hosts.
         is_outdated = not containers.fit(self._plan)
         if is_outdated:
