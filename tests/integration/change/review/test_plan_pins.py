@@ -72,7 +72,9 @@ def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
 @pytest.mark.parametrize("name", CHANGED)
 def test_a_changed_variable_stops_the_run_with_its_name(window, name):
     is_invalid = name.startswith(("nodenet_proposed", "nodenet_current_endpoints"))
-    run = window.playbook("apply", **PLAN, **{name: CHANGED[name]})
+    # Trials without a guard are invalid, whatever the plan has.
+    others = {"node_probe_expectations": False} if name == "nodenet_commit_confirm" else {}
+    run = window.playbook("apply", **PLAN, **{name: CHANGED[name]}, **others)
     run.failed(f"2 nodes: 2 {'not reached' if is_invalid else 'refused'}")
     assert any(f"{name}{follower}" in run.flat for follower in (" was planned", " no longer", " is set", ": "))
     assert ":KUBE-" not in json.dumps(window.saves())
