@@ -184,6 +184,6 @@ def test_the_review_names_a_host_that_leaves_weaker_checks_other_tasks_and_a_fai
     review = request.push({}, "Accept\n\nAccept-Loss: node2", succeeds=False)
     assert review.startswith("# Molecule has failed in the step verify") and "This is accepted" in review
     assert review.index("FAILED on node1") < review.index("The review has found")
-    skip = json.loads(re.search(r"settings.yml: .?(\[.*\])", review)[1])
+    skip = json.loads(re.search(r"settings.yml: (.*)", review)[1].replace("`", ""))
     review = request.push({"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 2, "skip": skip}})
     assert review.startswith("# Molecule has passed")

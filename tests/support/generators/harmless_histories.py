@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 from itertools import count
 from typing import NamedTuple
@@ -16,9 +17,9 @@ POOLS = ["10.244.0.0/16", "fd00:244::/48"]
 NAMED = [{"external": address, "endpoint": "shop/mail-0"} for address in ("198.51.100.10", "2001:db8:f::10")]
 #: The operator writes the address of the pod shop/vpn-0 into the variables of its node.
 FIXED = "198.51.100.11"
-#: Only an export with Pods has this annotation of shop/sip-0.
-ANNOTATED = "198.51.100.12"
-_STATEFUL = ("mail", "vpn", "sip")
+#: Some clusters have the same floating IPs as annotations of their Pods, and no mappings.
+_ANNOTATIONS = {"mail": [mapping["external"] for mapping in NAMED], "vpn": [FIXED]}
+_STATEFUL = ("mail", "vpn", "db")
 #: A node has so few addresses that another pod soon gets that of an ended one.
 _ADDRESSES = range(10, 26)
 
@@ -44,6 +45,7 @@ class History:
         self._chance, self._numbers = random.Random(seed), count()
         self._has_pods, self._nodes, self._hosts = bool(seed % 2), 3, 3
         self._mode = ("iptables", "nftables")[seed // 2 % 2]
+        self._has_annotations = seed % 6 == 3
         self._pods, self._services = {}, {}
         for name in _STATEFUL:
             self._services[name] = {}
@@ -127,20 +129,22 @@ class History:
         return endpoint_slice(*endpoints, name=f"{workload}-{kind.lower()}", service_name=workload, namespace="shop",
                               address_type=kind)
 
-    @staticmethod
-    def _pod(name, pod):
+    def _pod(self, name, pod):
         item = running_pod(f"shop/{name}", f"node{pod.node}", *pod.addresses)
-        if pod.workload == "sip":
-            item["metadata"]["annotations"] = {"cni.projectcalico.org/floatingIPs": f'["{ANNOTATED}"]'}
+        if self._has_annotations and pod.workload in _ANNOTATIONS:
+            item["metadata"]["annotations"] = {
+                "cni.projectcalico.org/floatingIPs": json.dumps(_ANNOTATIONS[pod.workload])}
         return item
 
     def _variables(self, node):
         vpn = self._pods["vpn-0"]
         fixed = [{"external": FIXED, "internal": vpn.addresses[0]}] if vpn.node == node else []
+        floating = ({"calico_nat_floating_ip_enabled": True} if self._has_annotations else
+                    {"calico_nat_floating_ip_mappings": [*NAMED, *fixed]})
         return {"node_refuse": ["losses"], "node_calico_nat": True, "kube_nat_mode": self._mode,
                 "kube_nat_detect_local": {"cidrs": POOLS}, "calico_nat_service_loop_block": False,
                 "calico_nat_masq_pools": [{"cidr": cidr, "masquerade": True} for cidr in POOLS],
-                "calico_nat_floating_ip_mappings": [*NAMED, *fixed],
+                **floating,
                 "node_expect": [{"from": "pods", "to": "shop/web3"},
                                 {"from": "outside", "to": "198.51.100.10:25", "reaches": "shop/mail-0"}]}
 

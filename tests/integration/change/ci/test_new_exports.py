@@ -78,7 +78,8 @@ def modules(container, revision, folder):
     export = reduce_files([str(path)], str(folder), lambda _text: None)
     common = {"state_dir": str(folder / container.name), "node_name": container.name, "backend": "nft",
               "cluster": export.path, "cluster_sha256": export.sha256}
-    floating = {**common, "mappings": variables["calico_nat_floating_ip_mappings"]}
+    floating = {**common, **{option: variables[f"calico_nat_floating_ip_{option}"] for option in ("mappings", "enabled")
+                             if f"calico_nat_floating_ip_{option}" in variables}}
     return QuickModules(container.node, {
         "kube_nat_chains": {**common, "mode": variables["kube_nat_mode"],
                             "detect_local": variables["kube_nat_detect_local"]},
