@@ -240,7 +240,7 @@ class Scenario:
     def _earlier(self) -> dict[str, Any]:
         """The ``nodes`` of the base, or the ``problem`` with them. They are read once for all steps."""
         base = self._base
-        known: dict[str, Any] = read_json(base.work / "nodes.json") or {}
+        known: dict[str, Any] = read_json(base.work / "earlier_nodes.json") or {}
         if known.get("commit") != base.commit:
             known = {"commit": base.commit, "nodes": {}, "problem": ""}
             try:
@@ -248,7 +248,7 @@ class Scenario:
                 known["nodes"] = _nodes_of(base)
             except (ScenarioError, ValueError) as error:
                 known["problem"] = str(error)[:2000] or repr(error)
-            write_json(base.work / "nodes.json", known)
+            write_json(base.work / "earlier_nodes.json", known)
         return known
 
     @cached_property
