@@ -6,9 +6,6 @@
 from __future__ import annotations
 
 import json
-import os
-import re
-import subprocess
 import sys
 from pathlib import Path
 
@@ -16,10 +13,9 @@ import pytest
 import yaml
 from support.harness.fleet import TOP, cluster
 from support.harness.node import node
+from support.harness.other_ansible import OLDEST, run_with
 from support.harness.playbooks import PlaybookRun
-from support.harness.preloading import node_environment
 
-OLDEST = re.search(r"\d+\.\d+", yaml.safe_load((TOP / "meta/runtime.yml").read_text())["requires_ansible"])[0]
 #: That of Ubuntu 24.04. It knows neither ``break_when`` nor the option ``public`` of ``import_role``.
 TOO_OLD = "2.16"
 SENTENCE = f"metal.nodenet needs ansible-core {OLDEST} or newer, but this is ansible-core {TOO_OLD}."
@@ -34,12 +30,7 @@ NO_NODE = {"all": {"hosts": {"node1": {"ansible_connection": "metal.nodenet.netn
 
 
 def run(version: str, folder: Path, program: str, *arguments: str) -> PlaybookRun:
-    packages = subprocess.run([sys.executable, TOP / "tests/tools/other_ansible.py", version], check=True, text=True,
-                              stdout=subprocess.PIPE).stdout.strip()
-    done = subprocess.run([sys.executable, f"{packages}/bin/{program}", *arguments], cwd=folder, text=True,
-                          env={**os.environ, **KUBESPRAY, **node_environment(False, packages)},
-                          stdin=subprocess.DEVNULL, capture_output=True, check=False)
-    return PlaybookRun(done.returncode, done.stdout, done.stderr)
+    return run_with(version, folder, program, *arguments, environment=KUBESPRAY)
 
 
 def write(path: Path, content: object) -> str:
