@@ -417,3 +417,63 @@
   file: plugins/module_utils/expectations/connections.py
   old: "frontend.kind == LOAD_BALANCER and "
   new: ""
+- what: "Owners: a running program does not own its rules"
+  tests: tests/integration/change/guard/test_owners.py
+  test: test_no_way_changes_the_rules_of_a_running_program
+  file: plugins/module_utils/reconcile/owner.py
+  old: "if programs and not takeover:"
+  new: "if False:"
+- what: "Owners: the takeover of a run also covers a process that has started since"
+  tests: tests/integration/change/guard/test_owners.py
+  test: test_the_takeover_of_a_run_covers_its_rollback_beside_the_same_process
+  file: plugins/module_utils/agent/commit_confirm/scope.py
+  old: "takeover or has_taken_over)"
+  new: "takeover or module in run.takeovers)"
+- what: "Journal: a later play writes after a stop"
+  tests: tests/unit/plugin_utils/test_journal.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/journal/permission.py
+  old: "if stop := first_stop(entries):"
+  new: "if stop := {}:"
+- what: "Journal: a host is confirmed although another one of its batch has failed"
+  tests: tests/unit/plugin_utils/test_journal.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/journal/permission.py
+  old: "and not other.is_checked)]"
+  new: "and not member.is_checked)]"
+- what: "Pin: a write may have less protection than its plan"
+  tests: tests/unit/plugin_utils/test_resolver.py
+  test: test_a_plan_pins_each_protection
+  file: plugins/plugin_utils/common/variables/protections.py
+  old: "return bool(planned and not current)"
+  new: "return False"
+- what: "Guard: a rollback restores the rules of a module that has only stored options"
+  tests: tests/integration/change/guard/test_written_runs.py
+  test: test_a_rollback_restores_no_rules_of_a_module_that_has_only_stored_options
+  file: plugins/module_utils/agent/commit_confirm/writes.py
+  old: " if self.modules.get(module, RULES) == RULES]"
+  new: "]"
+- what: "Trials: a connection that was not tried again counts as working"
+  tests: tests/unit/plugin_utils/test_trial_evidence.py
+  test: test_unknown_is_no_excuse
+  file: plugins/plugin_utils/change/write/trials/results.py
+  old: 'return "" if trial.after.is_excused else trial.after.gap'
+  new: 'return ""'
+- what: "Trials: unknown endpoints excuse a broken connection"
+  tests: tests/unit/plugin_utils/test_trial_evidence.py
+  test: test_only_deleted_and_terminating_endpoints_excuse_a_failure
+  file: plugins/plugin_utils/change/write/trials/results.py
+  old: "not in endpoints:\n            return False"
+  new: "not in endpoints:\n            return True"
+- what: "Base: a change is compared with the tip of its target"
+  tests: tests/integration/change/ci/test_base_checkout.py
+  test: test_the_base_is_the_merge_base_and_knows_the_first_use
+  file: plugins/plugin_utils/molecule/base.py
+  old: '"merge-base", named, "HEAD")'
+  new: '"rev-parse", named)'
+- what: "Base: a pod leaves its container although nothing shows that it has ended"
+  tests: tests/integration/change/ci/test_new_exports.py
+  test: test_what_leaves_the_export_with_its_pods_is_still_a_loss
+  file: plugins/plugin_utils/molecule/earlier.py
+  old: "if not is_known(address, *names)]"
+  new: "if False]"

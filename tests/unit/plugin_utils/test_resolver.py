@@ -160,3 +160,16 @@ def test_a_plan_pins_whether_and_where_the_configuration_is_stored(planned, curr
     pinned = {STORAGE: settings("plan", planned).value(STORAGE)}
     texts = list(weaker_settings(pinned, settings("apply", {**current, "nodenet_plan": "plan.json"}), 1))
     assert [message in text for text in texts] == ([True] if message else [])
+
+
+@pytest.mark.parametrize(("name", "stronger", "weaker"), [
+    ("nodenet_strict", True, False), ("nodenet_commit_confirm", True, False), ("nodenet_serial", [1], ["100%"]),
+    ("nodenet_commit_confirm_timeout", 60, 600), ("node_refuse", ["losses", "dropped"], ["dropped"])])
+def test_a_plan_pins_each_protection(name, stronger, weaker):
+    def settings(value):
+        values = {name: value, "nodenet_plan": "plan.json"}
+        return resolve_settings(play("apply", values, extra=values), SimpleNamespace(hosts="all", vars={}))["node1"]
+
+    (text,) = weaker_settings({name: stronger}, settings(weaker), 3)
+    assert text.startswith(f"{name} ")
+    assert not list(weaker_settings({name: weaker}, settings(stronger), 3))
