@@ -19,6 +19,7 @@ LIVES ?= 30
 SEED ?=
 BENCH ?=
 PROXY ?= 1.31.4 1.34.3
+COMMA := ,
 # A relative VENV is relative to the checkout.
 override VENV := $(if $(filter /%,$(VENV)),$(VENV),$(TOP)/$(VENV))
 
@@ -54,6 +55,7 @@ help:
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
+	@echo "                Run some of their steps: STEPS=converge,verify"
 	@echo "                Run those of the Calico modules on Calico's nftables dataplane: DATAPLANE=nftables"
 	@echo "make acceptance Follow docs/molecule.md and docs/ci.md in a new repository. Needs root and micromamba"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
@@ -103,7 +105,7 @@ lint:
 molecule:
 	@$(TOP)/tests/tools/setup.sh slow
 	@NODENET_DEBIAN_RELEASE="$(RELEASE)" NODENET_BACKEND="$(BACKEND)" NODENET_DATAPLANE="$(DATAPLANE)" \
-		$(TOP)/tests/tools/molecule.sh $(SCENARIO)
+		NODENET_STEPS="$(subst $(COMMA), ,$(STEPS))" $(TOP)/tests/tools/molecule.sh $(SCENARIO)
 
 acceptance:
 	@$(TOP)/tests/tools/setup.sh slow

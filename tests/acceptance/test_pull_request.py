@@ -116,8 +116,15 @@ class PullRequest:
                 if path.is_file() and path != self.clone / ".git/FETCH_HEAD"}
 
 
-@pytest.mark.parametrize(("ci", "playbook"), [("github", "site.yml"), ("gitlab", None)])
-def test_losses_fail_until_a_commit_accepts_them(tmp_path, archives, ci, playbook):
+def test_a_loss_fails_until_a_commit_accepts_it(tmp_path, archives):
+    check_refusal_and_acceptance(tmp_path, archives, "github", "site.yml")
+
+
+def test_the_same_with_gitlab_and_without_a_playbook(tmp_path, archives):
+    check_refusal_and_acceptance(tmp_path, archives, "gitlab", None)
+
+
+def check_refusal_and_acceptance(tmp_path, archives, ci, playbook):
     request = PullRequest(tmp_path, archives, ci,
                           {"molecule/nodenet/settings.yml": {**SETTINGS, "playbook": playbook, "max_hosts": 1}})
     review = request.push({**cluster(services=["web"]), "group_vars/all.yml": {

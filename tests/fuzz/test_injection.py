@@ -77,7 +77,7 @@ def show(name: str) -> dict[str, Any]:
         "msg": "{{ " + name + " | to_json }} {{ " + name + ".warnings | default([]) | join }}"}}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_templates_and_commands_in_objects_are_not_executed(one: Node, tmp_path: Path) -> None:
     marker = tmp_path / "pwned"
     texts = attacks(marker)
@@ -112,7 +112,7 @@ def test_templates_and_commands_in_objects_are_not_executed(one: Node, tmp_path:
     assert " changed=5 " in done.stdout, done.stdout[-2000:]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_templates_in_error_messages_are_not_executed(one: Node, tmp_path: Path) -> None:
     marker, proof = tmp_path / "pwned", tmp_path / "proof"
     # Prove that the attack works: in a playbook, the same text is a template.

@@ -5,7 +5,7 @@
 #   check.sh demo           the demo
 #   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
 #   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
-#   check.sh sample [AREAS] the same, with only those slow tests that CI runs
+#   check.sh sample [AREAS] only those slow tests that CI runs
 #
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
@@ -128,7 +128,7 @@ case $what in
         section 'pytest: the other tests that are not marked as slow'
         run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
         ;;
-    slow | sample)
+    slow)
         select_areas "${@:2}"
         section 'the playbook demo, with the built and installed collection'
         install_collection
@@ -136,8 +136,12 @@ case $what in
             as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
-        [ "$what" = slow ] || areas+=(--sample)
         run_pytest -m slow tests
+        ;;
+    sample)
+        select_areas "${@:2}"
+        section 'pytest: the slow tests of CI'
+        run_pytest --sample -m slow tests
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

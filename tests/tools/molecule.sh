@@ -6,6 +6,7 @@
 #   NODENET_DEBIAN_RELEASE       Debian releases of the nodes: bullseye, bookworm (default), trixie
 #   NODENET_BACKEND              backends of iptables: nft (default), legacy
 #   NODENET_DATAPLANE            dataplanes of Calico: iptables (default), nftables
+#   NODENET_STEPS                the commands of Molecule, such as "converge verify". Default: the whole sequence
 #
 # Each variable may name several values. The Makefile runs this script and sets PATH and ANSIBLE_COLLECTIONS_PATH.
 set -euo pipefail
@@ -44,6 +45,18 @@ if [ $# = 0 ]; then
     done
 fi
 
+run_scenario() {
+    if [ -z "${NODENET_STEPS:-}" ]; then
+        molecule test --scenario-name "$1"
+        return
+    fi
+    local step code=0
+    for step in destroy $NODENET_STEPS; do
+        molecule "$step" --scenario-name "$1" || { code=1; break; }
+    done
+    molecule destroy --scenario-name "$1" && return "$code"
+}
+
 # shellcheck source=tests/tools/sections.sh
 . tests/tools/sections.sh
 trap 'end_sections "$?"' EXIT
@@ -60,7 +73,7 @@ for release in ${NODENET_DEBIAN_RELEASE:-bookworm}; do
                 [ "$dataplane" = iptables ] || title+=", Calico on $dataplane"
                 section "$title"
                 if ! NODENET_DEBIAN_RELEASE=$release NODENET_BACKEND=$backend NODENET_DATAPLANE=$dataplane \
-                    molecule test --scenario-name "$scenario"; then
+                    run_scenario "$scenario"; then
                     # shellcheck disable=SC2034  # for sections.sh
                     section_result=FAILED
                     failed=1

@@ -14,6 +14,8 @@ from tools.areas import AREAS, areas_of
 
 #: The sample has all cases of the recordings and of the upgrades.
 _COMPLETE = ("tests/conformance/", "tests/upgrade/")
+#: The slow cases that are in the sample although nobody has marked them.
+_unmarked: set[str] = set()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -32,6 +34,9 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    for item in items:
+        if item.get_closest_marker("play"):
+            item.add_marker(pytest.mark.slow)
     _check_guarantees(items)
     _mark_repetitions(items)
     if config.getoption("sample"):
@@ -40,19 +45,26 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items[:] = [item for item in items if item in sample]
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Let ``run_ansible`` fail for a test that is in the sample only because it lacks the marker ``play``."""
+    os.environ["TEST_IS_UNMARKED"] = "1" if item.nodeid in _unmarked else ""
+
+
 def _function(item: pytest.Item) -> str:
     return item.nodeid.partition("[")[0]
 
 
 def _sample(items: list[pytest.Item]) -> set[pytest.Item]:
-    """Return the cases that CI runs. Each function of the areas write and change has at least one."""
+    """Return the cases that CI runs. Each function of the areas write and change has one, unless it is a play."""
     sample = {item for item in items if not item.get_closest_marker("slow") or item.get_closest_marker("ci")
               or item.nodeid.startswith(_COMPLETE)}
     functions = {_function(item) for item in sample}
     for item in items:
         is_required = {"write", "change"}.intersection(areas_of(item.nodeid.partition("::")[0]))
-        if is_required and _function(item) not in functions:
+        if is_required and _function(item) not in functions and not item.get_closest_marker("play"):
             functions.add(_function(item))
+            _unmarked.add(item.nodeid)
             sample.add(item)
     return sample
 

@@ -55,7 +55,7 @@ install_debian_packages() {
         test) commands="$commands $for_tests" ;;
         slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo wg:wireguard-tools
-            wireguard-go:wireguard-go ethtool:ethtool" ;;
+            wireguard-go:wireguard-go ethtool:ethtool /lib/systemd/systemd:systemd" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
             wg:wireguard-tools ethtool:ethtool /lib/systemd/systemd:systemd" ;;

@@ -37,6 +37,7 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
     ``ANSIBLE_FORKS``, use an option instead. ``collections``: where Ansible finds another version of the collection.
     ``namespace``: the network namespace of the controller.
     """
+    assert not os.environ.get("TEST_IS_UNMARKED"), "this slow test starts Ansible, so it needs the marker play"
     if not preloading.HAS_PATCHES:
         enter = ["nsenter", f"--net=/run/netns/{namespace}"] if namespace else []
         return subprocess.run([*enter, Path(sys.executable).with_name(program), *arguments], cwd=folder, check=False,

@@ -23,7 +23,7 @@ _WRITE, _DIAGNOSE = "tests/integration/write/test_a.py", "tests/integration/diag
 
 def _pytest(top: Path, files: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
     """Run pytest with the plugin, on a checkout that has only these files."""
-    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n ci\n sampled\n guarantee\n", **files}.items():
+    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n play\n ci\n sampled\n guarantee\n", **files}.items():
         (top / path).parent.mkdir(parents=True, exist_ok=True)
         (top / path).write_text(text)
     environment = {**os.environ, "PYTHONPATH": str(TOP / "tests"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
@@ -41,16 +41,17 @@ def test_an_area_has_its_own_tests_and_those_of_all_areas(tmp_path) -> None:
     assert files == {_WRITE, "tests/upgrade/test_c.py"}
 
 
-def test_the_sample_has_each_function_that_writes_all_upgrades_and_the_marked_cases(tmp_path) -> None:
+def test_the_sample_has_each_function_that_writes_all_upgrades_and_only_the_marked_plays(tmp_path) -> None:
     text = "import pytest\n" + "".join(
         f"@pytest.mark.{marker}\n@pytest.mark.parametrize('number', [0, {case}])\ndef test_{name}(number): pass\n"
         for name, marker, case in (("slow", "slow", 1), ("partly_fast", "sampled(every=2)", 1),
-                                   ("marked", "slow", "pytest.param(1, marks=pytest.mark.ci)")))
+                                   ("marked", "play", "pytest.param(1, marks=pytest.mark.ci)"), ("play", "play", 1)))
     files = dict.fromkeys([_WRITE, _DIAGNOSE, "tests/upgrade/test_c.py"], text)
     listing = _pytest(tmp_path, files, "--collect-only", "--sample", "-m", "slow").stdout
     assert {path: re.findall(f"{path}::test_(.*)", listing) for path in files} == {
         _WRITE: ["slow[0]", "marked[1]"], _DIAGNOSE: ["marked[1]"],
-        "tests/upgrade/test_c.py": ["slow[0]", "slow[1]", "partly_fast[1]", "marked[0]", "marked[1]"]}
+        "tests/upgrade/test_c.py": ["slow[0]", "slow[1]", "partly_fast[1]", "marked[0]", "marked[1]",
+                                    "play[0]", "play[1]"]}
 
 
 @pytest.mark.parametrize("switch", ["", "1"])
@@ -110,22 +111,27 @@ def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
     return done, (top / "calls").read_text().splitlines()
 
 
-_EVERY_RUN = {"test", "setup", "lint", "slow-sample", "live TESTS=tests/live/test_life.py",
-              "acceptance TESTS=tests/acceptance/test_molecule_page.py",
-              *(f"molecule SCENARIO={name}"
-                for name in ("node", "kube_nat", "calico_masq", "floating_ip", "service_loop_block"))}
+def _listed():
+    return set(re.findall(r"make (.*)", subprocess.check_output([TOP / ".ci/run", "--list"], text=True))) | {"setup"}
 
 
 @pytest.mark.parametrize("minute", [0, 600])
 def test_ci_runs_the_same_commands_however_late_it_is(tmp_path, minute) -> None:
     done, calls = _ci(tmp_path, minute=minute)
-    assert (done.returncode, set(calls)) == (0, _EVERY_RUN)
+    assert (done.returncode, set(calls)) == (0, _listed())
+    for name in ("kube_nat", "calico_masq", "floating_ip", "service_loop_block"):
+        assert f"molecule STEPS=converge,idempotence,verify SCENARIO={name}" in calls
+
+
+def test_the_tests_that_ci_names_exist() -> None:
+    named = re.findall(r"TESTS=([\w/.]+)(?:::(\w+))?", " ".join(_listed()))
+    assert named and all(f"def {function or 'test_'}" in (TOP / file).read_text() for file, function in named)
 
 
 @pytest.mark.parametrize("failing", ["slow-sample", "acceptance", "lint", "molecule"])
 def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
     done, calls = _ci(tmp_path, failing=failing)
-    assert (done.returncode, set(calls)) == (1, _EVERY_RUN)
+    assert (done.returncode, set(calls)) == (1, _listed())
 
 
 def test_the_run_of_everything_has_all_slow_tests_once_and_no_patches(tmp_path) -> None:

@@ -68,7 +68,7 @@ def test_missing_steps_and_playbooks_are_found(tmp_path):
                                         "the playbook verify.yml of the step verify does not exist"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("inventory", "checks", "message"), [
     ({"others": {"hosts": {"client": None}}}, [], "Could not match supplied host pattern"),
     ({"containers": {"hosts": {"client": None}}}, [], "there are no checks"),
@@ -82,7 +82,7 @@ def test_traffic_that_no_container_sends_is_a_failure(tmp_path, inventory, check
     assert message in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_copying_keeps_changed_files(tmp_path):
     command = ["ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init"]
     write_files(tmp_path, {"molecule/nodenet/settings.yml": "inventory: production\n"})
@@ -93,7 +93,7 @@ def test_copying_keeps_changed_files(tmp_path):
         "settings.yml": "inventory: production\n"}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("setting", ["./vendor", "~/nowhere:vendor ; a comment"])
 def test_the_scenario_finds_the_collection_where_ansible_cfg_says(tmp_path, setting):
     """The repository is moved after the scenario was added, as by a clone."""
@@ -124,7 +124,7 @@ def production(tmp_path):
         assert not server.was_contacted()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_users_variables_apply_except_those_that_lead_to_real_machines(tmp_path, production):
     write_files(tmp_path, {
         "inventory/group_vars/all.yml": {"ansible_connection": "ssh", "kube_nat_layout": "{{ version }}",
@@ -140,7 +140,7 @@ def test_the_users_variables_apply_except_those_that_lead_to_real_machines(tmp_p
     assert "node-2" not in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_lookup_in_the_inventory_has_no_network(tmp_path, production):
     write_files(tmp_path, {"inventory/host_vars/node-1.yml": {
         "node_calico_nat": f"{{{{ lookup('url', 'http://127.0.0.1:{production.port}/', use_proxy=false) }}}}"}})
@@ -158,7 +158,7 @@ def converge(folder, plays):
                {**environment(folder), **repository_environment(folder, settings)})
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_explained(tmp_path):
     done = converge(tmp_path, [{"hosts": "gpu", "tasks": [{"fail": None}]}, {"tasks": [
         {"fail": None, "tags": "notest"}, {"fail": None, "tags": "molecule-notest"},
@@ -197,7 +197,7 @@ def test_the_playbook_has_ansibles_default_directories_and_no_time_limit(tmp_pat
     assert "{{" not in str(variables) and "ANSIBLE_TASK_TIMEOUT" not in variables
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     ssh = "timeout 5 ssh -F /dev/null -o ProxyCommand=false -S stand-in node-1 true || true"
@@ -212,7 +212,7 @@ def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, mo
     assert "Network is unreachable" in (tmp_path / "error").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_hosts_that_the_playbook_tells_apart_are_not_alike(tmp_path):
     hosts = ["first", "alike", "variable", "played", "grouped", "matched", "in-template", "with-file", "keyed", "last"]
     write_files(tmp_path, {
@@ -255,7 +255,7 @@ def run_step(folder, step, files, *options):
     return done, {case.get("name"): "".join(f"{part.tag}: {part.text}" for part in case) for case in cases}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
     done, cases = run_step(tmp_path, "create", {
         "group_vars/all.yml": {"node_names": [], "node_exporter_port": 9100, "node_name": "{{ ansible_hostname }}",
@@ -272,7 +272,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
         assert text in cases["control-1: variables"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("step", "files", "options", "message"), [
     ("verify", {}, [], "Run molecule converge first"),
     ("create", {"settings.yml": "inventory: ."}, [], "cluster is missing"),

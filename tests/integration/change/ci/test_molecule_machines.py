@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables i
 from support.samples.user_repository import exported_items, write_files
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_connections_of_the_real_inventory_are_compared(tmp_path):
     hosts = {"node-1": None, "node-2": None, "control-1": {"ansible_port": 2222},
              "spare": {"ansible_connection": "metal.nodenet.netns"}}

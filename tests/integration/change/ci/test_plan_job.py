@@ -17,7 +17,7 @@ from support.harness.node import node
 from support.samples.builders import endpoint_slice, service
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 BEFORE = {"github": "NODENET_BEFORE_PUSH", "gitlab": "CI_COMMIT_BEFORE_SHA"}
 EXTERNAL = ["198.51.100.1", "198.51.100.2"]
 TRAILER = "Close an address\n\nAccept-Loss: default/web"

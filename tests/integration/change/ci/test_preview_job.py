@@ -49,7 +49,7 @@ def losses(repository):
     return [line["text"] for line in lines if line["loss"]]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_job_renders_the_head_and_the_merge_base(repository):
     # Since the branch began, main has got the Service db. So the branch deletes only web.
     (repository / APPS / "db.in").unlink()
@@ -128,7 +128,7 @@ def test_a_shallow_clone_fails_the_job(repository):
     assert "The base is unknown" in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="target")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_only_a_preview_without_access_takes_its_hosts_from_the_export(repository):
     def hosts(**variables):
         done = run_ansible("ansible-inventory", "-i", "cluster.nodenet.yml", "--list", "-e", json.dumps(variables),

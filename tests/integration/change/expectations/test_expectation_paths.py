@@ -160,6 +160,7 @@ def test_a_repair_after_a_flush_is_no_first_write(tmp_path):
         check(flushed.review({**WEB, "to": "default/typo"}, ["node1"]), "unmet", "no Service")
 
 
+@pytest.mark.play
 def test_a_host_without_the_entry_cannot_break_it(pair):
     fleet = pair.fleet
     fleet.write("cluster.json", export())

@@ -153,7 +153,7 @@ def test_the_rules_of_other_programs_count(reviews, action, state):
 
 
 @pytest.mark.parametrize("way", ["role", "apply"])
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way):
     lists = {"node_expect": [{"from": "pods", "to": "shop/cart"}, {"from": "pods", "to": "outside", "via": "typo"}],
              "node_expect__edge": [{"from": "outside", "to": "shop/web", "via": "nodes"}]}
@@ -176,7 +176,7 @@ def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way
         assert site.hosts_with("-d 203.0.113.12") == ["node2"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_new_node_is_judged_with_its_next_pods_and_sysctls_and_the_export_warns(tmp_path):
     with ExitStack() as stack:
         site = Site(stack, tmp_path, "role")

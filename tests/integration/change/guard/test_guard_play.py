@@ -14,7 +14,7 @@ from support.harness.node import Node
 from support.harness.playbooks import PlaybookRun, changed, run_plays
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 COLLECTION = "metal.nodenet."
 CLUSTER: dict[str, Any] = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}

@@ -114,7 +114,7 @@ def test_an_option_is_sent_in_clear_only_if_host_asks_for_it(plain, tmp_path, wa
     assert "is sent in clear" in warnings[-1]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_inventory_sends_no_token_in_clear(plain, tmp_path):
     kubeconfig(tmp_path, plain.host, {"token": TOKEN})
     (tmp_path / "c.nodenet.yml").write_text("plugin: metal.nodenet.cluster\nkubeconfig: config\n")
@@ -244,7 +244,7 @@ def test_a_refusal_of_the_issuer_shows_no_token(secure, issuer, tmp_path):
         read(kubeconfig=kubeconfig(tmp_path, secure.host, oidc_user(issuer, **{"refresh-token": "used"})))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_playbook_follow_gives_kubernetes_core_a_token_and_tls(secure, issuer, tmp_path):
     path = kubeconfig(tmp_path, secure.host, oidc_user(issuer))
     (tmp_path / "action_plugins").symlink_to(TOP / "playbooks/action_plugins")

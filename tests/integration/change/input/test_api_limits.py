@@ -221,7 +221,7 @@ def test_a_command_whose_stream_only_drips_ends(start, piece):
         run_command(new_transport(), "/pod", "true", b"", 0.5)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_inventory_has_a_timeout(tmp_path):
     with server(silence) as (api, _requests):
         config = kubeconfig(api, "")["kubeconfig"]

@@ -285,7 +285,7 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
 # --- in a play ---
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
 @pytest.mark.sampled(every=3)
 def test_a_snapshot_from_the_api(request: pytest.FixtureRequest, tmp_path: Path, how: str) -> None:

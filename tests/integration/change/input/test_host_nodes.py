@@ -58,7 +58,7 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
             node.close()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("naming", [{}, {"node_name": "{{ inventory_hostname }}"}], ids=["default", "repeated"])
 def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, naming: dict[str, str]) -> None:
     configure(fleet, kube_nat_detect_local={"mode": "node_cidr"}, node_persistence=False, **naming)
@@ -68,7 +68,7 @@ def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, na
     fleet.playbook("verify", "--limit=!db1", node_calico_nat=False).ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_host_that_is_no_node_stands_first_in_the_plan(fleet: Fleet) -> None:
     configure(fleet, node_name="{{ inventory_hostname }}")
     lines = fleet.playbook("plan").ok().stdout.splitlines()
@@ -81,7 +81,7 @@ def test_a_host_that_is_no_node_stands_first_in_the_plan(fleet: Fleet) -> None:
     assert page.index("db1</span>: not a Node of the cluster") < page.index("<main>")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_name_of_the_machine_and_an_explicit_name_win_and_a_contradiction_fails(fleet: Fleet) -> None:
     configure(fleet, kube_nat_detect_local={"mode": "node_cidr"}, node_persistence=False, node_cluster="cluster.json")
     fleet.write("cluster.json", objects("worker", "node2", "node3"))

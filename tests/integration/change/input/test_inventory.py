@@ -19,7 +19,7 @@ from support.harness.node import node
 from support.harness.playbooks import PlaybookRun
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 NODES = [
     kubernetes_node("node-1", {"node-role.kubernetes.io/control-plane": "", "topology.kubernetes.io/zone": "eu-1a"},

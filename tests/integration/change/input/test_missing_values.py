@@ -23,7 +23,7 @@ from support.harness.preloading import node_environment
 from support.samples.builders import endpoint_slice, service
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 KUBE = "kube_nat_chains"
 SERVICES = {"services": [service(type="NodePort", externalIPs=["203.0.113.7"],
                                  ports=[{"name": "http", "port": 80, "nodePort": 30080}])],

@@ -30,7 +30,7 @@ def site(request, tmp_path):
         yield Site(stack, tmp_path, request.param)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_pinned_run_goes_back_only_if_its_plan_has_shown_that(site):
     edit = {"nodenet_current_endpoints": True, "kube_nat_masquerade_all": True}
     export(site, pod=5, version=2)
@@ -48,7 +48,7 @@ def test_a_pinned_run_goes_back_only_if_its_plan_has_shown_that(site):
     assert not site.write(ONE, nodenet_plan=site.plan, **edit).ok().changed()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("site", ["apply"], indirect=True)
 def test_a_saved_snapshot_keeps_its_versions_and_a_rollback_restores_those_of_the_node(site):
     export(site, pod=6, version=2)

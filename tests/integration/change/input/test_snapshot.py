@@ -69,7 +69,7 @@ def result(folder: Path) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(listed(*services(3), endpoint_slice("10.244.1.5"), POOL,
                                               {"kind": "Secret", "metadata": {"name": "x"}, "data": "hidden"}))
@@ -122,7 +122,7 @@ def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Nod
     assert not (tmp_path / "state").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_many_lost_services_stop_the_play_each_time(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(exported(10))
     assert changed(run(tmp_path, nodes, then=[])) == ONCE
@@ -141,7 +141,7 @@ def test_many_lost_services_stop_the_play_each_time(nodes: dict[str, Node], tmp_
     assert result(tmp_path)["lost_services"] == {"count": 1, "names": ["default/web-4"]}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_check_mode_does_not_accept_the_services(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(exported(10))
     changed(run(tmp_path, nodes, then=[]))
@@ -169,7 +169,7 @@ def test_a_directory_that_others_can_write_to_is_refused(nodes: dict[str, Node],
     assert "other users can write to" in failure(run(tmp_path, nodes))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_file_that_cannot_be_written_is_reported(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(exported(1))
     changed(run(tmp_path, nodes, then=[]))
@@ -191,7 +191,7 @@ def test_old_snapshots_are_removed(nodes: dict[str, Node], tmp_path: Path) -> No
     assert remaining == newest | {os.path.basename(result(tmp_path)["path"])}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_overlaps_fail_by_default(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(exported(1, POOL))
     options = {"service_cidrs": ["10.96.0.0/12"], "then": []}
@@ -207,7 +207,7 @@ def test_overlaps_fail_by_default(nodes: dict[str, Node], tmp_path: Path) -> Non
     assert result(tmp_path)["overlaps"] == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_objects_and_select(nodes: dict[str, Node], tmp_path: Path) -> None:
     objects = [*services(3), endpoint_slice("10.244.1.5")]
     done = run(tmp_path, nodes, "--check", objects=objects, select={"Service": "metadata.name != 'web-1'"})
@@ -231,7 +231,7 @@ def test_templates_in_objects_are_not_evaluated(nodes: dict[str, Node], tmp_path
     assert not (tmp_path / "pwned").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_modified_snapshot_is_refused(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(exported(1))
     changed(run(tmp_path, nodes, then=[]))
@@ -241,7 +241,7 @@ def test_a_modified_snapshot_is_refused(nodes: dict[str, Node], tmp_path: Path) 
     assert "was modified: its SHA-256 is" in failure(done)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_ten_thousand_services(nodes: dict[str, Node], tmp_path: Path) -> None:
     slices = [endpoint_slice(f"10.{128 + (number >> 16)}.{number >> 8 & 255}.{number & 255}",
                              name=f"web-{number}", service_name=f"web-{number}")

@@ -105,7 +105,7 @@ def test_a_node_says_that_it_cannot_decrypt(nft_node, tmp_path):
     assert "is encrypted with Ansible Vault" in nft_node.module(cluster=str(tmp_path / "cluster.json"))["msg"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_module_gets_the_objects(nft_node, tmp_path):
     plays = [{"hosts": "nodes", "tasks": [{"metal.nodenet.calico_masq": {"cluster": "cluster.json"}}]}]
     run_plays(tmp_path, plays, {"node1": nft_node}).failed("this run has no vault password")
@@ -113,7 +113,7 @@ def test_a_module_gets_the_objects(nft_node, tmp_path):
     assert "10.244.0.0/16" in nft_node.exec("ipset", "save")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_plan_leaves_no_decrypted_export(nft_node, tmp_path):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"key": "never-stored"}}
     (tmp_path / "cluster.json").write_bytes(encrypted(json.dumps({**CLUSTER, "items": [*CLUSTER["items"], secret]})))
@@ -130,7 +130,7 @@ def test_a_plan_leaves_no_decrypted_export(nft_node, tmp_path):
         assert b"never-stored" not in (gzip.decompress(data) if path.suffix == ".gz" else data)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("packing", ["", ".tar.gz"])
 def test_the_inventory_and_saved_rules_are_decrypted(nft_node, tmp_path, packing):
     (tmp_path / "plain.json").write_bytes(EXPORT)
@@ -150,7 +150,7 @@ def test_the_inventory_and_saved_rules_are_decrypted(nft_node, tmp_path, packing
     assert "10.244.1.5" in (tmp_path / ".nodenet/explain.html").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_scenario_needs_no_vault_password_for_credentials(tmp_path):
     value = f"!vault |\n{indent(encrypted('secret').decode(), '  ')}"
     write_files(tmp_path, {

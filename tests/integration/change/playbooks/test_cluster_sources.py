@@ -18,7 +18,7 @@ def services(address):
     return [service(), endpoint_slice(endpoint(address))]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("source", [*SOURCES, "files of the playbooks", "objects", "api"])
 def test_each_source_serves_the_role_and_all_playbooks(nft_node, tmp_path, source):
     with api_server({}) as api:

@@ -55,7 +55,7 @@ def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
     assert "blocked range 203.0.113.0/24" in Path(lines[-1]).read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_exit_codes_of_the_guide(tmp_path):
     with ExitStack() as stack:
         site = Site(stack, tmp_path, "role")

@@ -62,14 +62,14 @@ def test_a_mistyped_pattern_stops_every_playbook(folder, name):
     run_playbook(folder, f"metal.nodenet.{name}", nodenet_hosts="workrs").failed("nodenet_hosts: 'workrs'")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_imported_playbook_takes_the_pattern_from_its_variables(folder):
     (folder / "own.yml").write_text(yaml.safe_dump([
         {"ansible.builtin.import_playbook": "metal.nodenet.remove", "vars": {"nodenet_hosts": "masters"}}]))
     assert run_playbook(folder, "own.yml").count("unreachable") == {"node2": 1}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_only_a_slice_may_have_no_hosts(folder):
     def verify(**variables):
         return run_playbook(folder, "metal.nodenet.verify", "--limit", "node2", nodenet_hosts="workers", **variables)
@@ -80,7 +80,7 @@ def test_only_a_slice_may_have_no_hosts(folder):
     run_playbook(folder, "metal.nodenet.verify", "--syntax-check", nodenet_hosts="workrs").ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_pattern_in_group_vars_is_not_ignored_silently(folder):
     (folder / "group_vars").mkdir()
     # The first host of the play does not have the variable.

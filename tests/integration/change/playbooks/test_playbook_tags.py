@@ -51,7 +51,7 @@ def test_no_playbook_succeeds_without_its_tasks(fleet, playbook):
     refused(fleet.playbook(playbook, "--tags", "typo"), f"metal.nodenet.{playbook} {NOTHING}", "--tags typo")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("options", ["--tags always", "--tags never", "--tags tagged", "--skip-tags all",
                                      "--skip-tags untagged"])
 def test_special_tags_cannot_empty_an_audit(fleet, options):
@@ -68,13 +68,13 @@ def test_a_part_of_a_playbook_is_refused(fleet, command):
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_site_cannot_run_a_part_of_a_playbook(fleet):
     plays = MINE, {"import_playbook": "metal.nodenet.apply"}
     fleet.run(site(fleet, *plays), "--tags", "mine,persistence").failed("apply would skip some of its tasks")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_tags_of_the_environment_count(fleet):
     done = subprocess.run(["env", "ANSIBLE_RUN_TAGS=typo", "ansible-playbook", "-i", "inventory.yml",
                            "metal.nodenet.verify"], cwd=fleet.folder, stdin=subprocess.DEVNULL, capture_output=True,
@@ -82,25 +82,25 @@ def test_tags_of_the_environment_count(fleet):
     refused(PlaybookRun(done.returncode, done.stdout, done.stderr), NOTHING)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_files_of_a_scenario_cannot_be_emptied(fleet):
     run = fleet.run(str(TOP / "playbooks/files/molecule/verify.yml"), "--tags", "typo", "--skip-tags", "notest")
     refused(run, f"metal.nodenet.molecule.verify {NOTHING}")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_earlier_playbook_of_the_command_line_is_no_excuse(fleet):
     run = run_playbook(fleet.folder, site(fleet, MINE), "metal.nodenet.verify", "--tags", "mine")
     run.failed("the own task has run", NOTHING)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_task_that_runs_with_any_tag_is_no_excuse(fleet):
     banner = {**MINE, "tasks": [{"ansible.builtin.debug": None, "tags": ["always"]}]}
     fleet.run(site(fleet, banner, AUDIT), "--tags", "audti").failed(NOTHING)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("options", ["--tags audit --skip-tags molecule-notest,notest,persistence",
                                      "--start-at-task Own*"])
 def test_options_that_remove_none_of_our_tasks_work(fleet, options):
@@ -108,7 +108,7 @@ def test_options_that_remove_none_of_our_tasks_work(fleet, options):
     assert has_audited(fleet)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_tag_of_the_import_reaches_the_included_tasks(fleet):
     plays = MINE, AUDIT, {"import_playbook": "metal.nodenet.apply", "tags": "{{ tag }}"}
     assert "1 node: 1 changed" in fleet.run(site(fleet, *plays), "--tags", "network", tag="network").ok().text
@@ -123,12 +123,12 @@ def test_a_site_can_leave_our_playbooks_out(fleet, options):
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4") and not has_audited(fleet)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("task", "message"), [("*", "is a task of metal.nodenet.apply"), ("typo", "matches no task")])
 def test_a_run_does_not_start_within_a_playbook(fleet, task, message):
     refused(fleet.playbook("apply", "--start-at-task", task), message)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_listing_takes_any_tags(fleet):
     fleet.playbook("apply", "--list-tasks", "--tags", "typo").ok()

@@ -10,7 +10,7 @@ import re
 import pytest
 from support.harness.fleet import Fleet, cluster
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 TIMEOUT = {"nodenet_node_timeout": "soon"}
 DEADLINE = {"nodenet_pod_deadline": 0}

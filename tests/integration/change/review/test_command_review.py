@@ -17,7 +17,7 @@ from support.drivers.calico import prepare
 from support.harness.playbooks import run_playbook
 from support.networks.reviewed_site import Site
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 ADDRESS, PLAN = "198.51.100.10", "reports/review.json"
 GATE = {"node_refuse": ["losses"]}
 ONLY_FLOATING = {"node_kube_nat": False, "node_calico_nat": True, "calico_nat_masq": False, "node_cluster": None,

@@ -35,7 +35,7 @@ def stored_files(fleet: Fleet) -> set[str]:
     return {re.sub(r"[0-9a-f]{64}", "HASH", "/".join(path.parts[1:])) for path in files}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     for one in fleet.nodes.values():
@@ -67,7 +67,7 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     assert "+ -A KUBE-SERVICES -d 10.96.0.1/32" in (fleet.folder / ".nodenet/plan.html").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_rule_that_is_not_utf_8_is_in_the_reports(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     chain = "KUBE-SVC-AAAAAAAAAAAAAAAA"
@@ -78,7 +78,7 @@ def test_a_rule_that_is_not_utf_8_is_in_the_reports(fleet: Fleet) -> None:
         assert r"caf\udce9" in (fleet.folder / ".nodenet" / report).read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     fleet.nodes["node2"].close()
@@ -92,7 +92,7 @@ def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) 
         fleet.nodes["node2"].open()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_cluster_can_be_in_several_files(fleet: Fleet) -> None:
     whole = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("services.json", {**whole, "items": [one for one in whole["items"] if one["kind"] == "Service"]})
@@ -123,7 +123,7 @@ def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(flee
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=10, nodes=HOSTS))
     fleet.playbook("plan").ok()
@@ -133,7 +133,7 @@ def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(flee
     fleet.playbook("plan", nodenet_max_service_loss_percent=50).ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
     objects: dict[str, Any] = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("cluster.json", objects)
@@ -150,7 +150,7 @@ def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_cluster_file_is_sent_once_to_each_of_more_nodes_than_forks(tmp_path: Path) -> None:
     names = [f"node{at:03d}" for at in range(1, 5)]
     nodes = make_nodes(names)
@@ -168,7 +168,7 @@ def test_the_cluster_file_is_sent_once_to_each_of_more_nodes_than_forks(tmp_path
             one.close()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_cluster_without_a_bgp_configuration_is_no_reason_for_a_warning(fleet: Fleet) -> None:
     objects = cluster(["10.244.1.5"], nodes=HOSTS)
     assert {"IPPool", "BGPConfiguration"} & {item["kind"] for item in objects["items"]} == {"IPPool"}

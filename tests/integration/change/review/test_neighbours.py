@@ -63,7 +63,7 @@ def test_only_a_bridge_whose_traffic_the_rules_will_drop_is_lost(host, tmp_path,
     assert not found(False)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(host, tmp_path, way):
     fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
@@ -86,7 +86,7 @@ def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(h
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "1\n"
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_an_expectation_that_a_sysctl_of_the_run_stops_is_a_break(host, tmp_path, way):
     fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
@@ -126,7 +126,7 @@ def test_a_port_that_another_program_leads_elsewhere_is_lost(host, tmp_path, mod
         assert not write(check=True)["traffic"]["losses"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_pod_is_not_reached_if_a_routing_rule_sends_its_packets_into_a_vpn(tmp_path):
     with ExitStack() as stack:
         site = TriedSite(stack, tmp_path)

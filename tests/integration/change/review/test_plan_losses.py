@@ -129,7 +129,7 @@ def window(tmp_path):
         yield Window(stack, tmp_path, "iptables")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_window_with_six_edits_has_short_lines(window):
     usual = {"kube_nat_detect_local": {"cidrs": ["10.244.0.0/14"]}, "nodenet_serial": "100%"}
     window.fleet.write("cluster.json", with_shop(80))
@@ -157,7 +157,7 @@ def test_a_window_with_six_edits_has_short_lines(window):
          False)]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(window):
     fleet, before = window.fleet, window.fleet.saves()
     window.set([], node_refuse=["losses"])

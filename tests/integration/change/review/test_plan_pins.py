@@ -68,7 +68,7 @@ def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
     assert {name for name, variable in VARIABLES.items() if variable.pin} == CHANGED.keys()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("name", CHANGED)
 def test_a_changed_variable_stops_the_run_with_its_name(window, name):
     is_invalid = name.startswith(("nodenet_proposed", "nodenet_current_endpoints"))
@@ -80,7 +80,7 @@ def test_a_changed_variable_stops_the_run_with_its_name(window, name):
     assert ":KUBE-" not in json.dumps(window.saves())
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_harmless_variables_and_more_protection_are_accepted(window):
     harmless = {"nodenet_hosts": "nodes", "nodenet_slice": True, "nodenet_cluster_file": None,
                 "nodenet_cluster_objects": cluster(["10.244.1.5"])["items"], "nodenet_allow_empty": True,
@@ -92,14 +92,14 @@ def test_harmless_variables_and_more_protection_are_accepted(window):
     assert window.playbook("apply", "--check", **PLAN, **harmless, **safer).ok().changed("node2")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_changed_object_is_named(window):
     window.write("other/cluster.json", cluster(["10.244.1.5"], services=2))
     window.playbook("apply", **PLAN, nodenet_cluster_file="other/cluster.json").failed(
         "The input has changed since the plan: Service default/web1 is new", "Make a new plan")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("variables", "messages"), [
     ({"calico_nat_floating_ip_mappings": [{**MAPPING, "internal": "10.244.1.11"}],
       "calico_nat_masq_pools": [{**POOL, "masquerade": False}], "calico_nat_service_loop_block_cidrs": ["10.0.0.0/8"]},
@@ -116,7 +116,7 @@ def test_a_refusal_names_what_differs(calico, variables, messages):
     assert ":KUBE-" not in json.dumps(calico.saves())
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_older_plan_pins_only_changes(calico):
     old = {key: value for key, value in calico.read(PLAN["nodenet_plan"]).items() if key != "pins"}
     variables = {"nodenet_plan": str(calico.write("old.json", {**old, "plan_format": 4}))}
@@ -124,7 +124,7 @@ def test_an_older_plan_pins_only_changes(calico):
     calico.playbook("apply", **variables, calico_nat_floating_ip=False).failed("floating_ip was switched off")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_plan_shows_the_batches_of_the_first_host_also_outside_the_limit(tmp_path, nft_node):
     fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2", "node3"), nft_node), **BASE, nodenet_serial=1)
     fleet.write("cluster.json", cluster(["10.244.1.5"]))

@@ -89,7 +89,7 @@ def files_of(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     moved, unmasqueraded = endpoint_slice("10.244.1.6", "10.244.2.6"), pool(False)
     write_cluster(fleet, objects(proxy_config(), pool()))
@@ -117,7 +117,7 @@ def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     assert fleet.saves() == untouched[0]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     write_cluster(fleet, objects(proxy_config(), pool()))
     fleet.playbook("apply", node_calico_nat=True, kube_nat_masquerade_all=True).ok()
@@ -133,7 +133,7 @@ def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     assert (diff_lines(fleet), summary(fleet)) == live
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_refused_effect_fails_its_manifest(offline):
     write_cluster(offline, objects(proxy_config()))
     harmless = manifest(offline, "db.yml", endpoint_slice("10.244.2.6", name="db-a", service_name="db"))
@@ -149,7 +149,7 @@ def test_a_refused_effect_fails_its_manifest(offline):
     offline.playbook("plan").failed("nodenet_access: none is only for")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_new_service_gets_the_pods_of_its_deployment(offline):
     write_cluster(offline, objects(proxy_config(), {"kind": "EmptyKind", "metadata": {"name": "Pod"}}))
     new = manifest(offline, "new.yml", service("new", clusterIP="10.96.0.12", selector={"app": "new"}))
@@ -160,7 +160,7 @@ def test_a_new_service_gets_the_pods_of_its_deployment(offline):
     offline.playbook("plan", nodenet_proposed=f"{new},{pods}", nodenet_refuse=["rejected"]).ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_change_of_the_configuration_shows_the_restart(offline):
     write_cluster(offline, objects(proxy_config()))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "proxy.yml", proxy_config(mode="nftables"))).ok()
@@ -169,7 +169,7 @@ def test_a_change_of_the_configuration_shows_the_restart(offline):
     assert "ipv4 kube-proxy" in report(offline)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_ipvs_mode_has_effects_and_no_rules(offline):
     write_cluster(offline, objects(proxy_config(mode="ipvs")))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "web.yml", endpoint_slice())).ok()
@@ -179,7 +179,7 @@ def test_ipvs_mode_has_effects_and_no_rules(offline):
     assert not re.search("KUBE-S", report(offline) + report(offline, "html"))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_recorded_node_in_ipvs_mode(offline):
     recording = TOP / "tests/conformance/ipvs/s03-node-port"
     for file in recording.glob("1.34.*"):
@@ -192,7 +192,7 @@ def test_a_recorded_node_in_ipvs_mode(offline):
     assert "its rules are not shown" in report(offline) and not diff_lines(offline)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_api_gives_pods_managers_and_the_default_namespace(offline):
     managed = service(namespace="shop", clusterIP="10.96.0.20", selector={"app": "old"}, externalIPs=["203.0.113.1"])
     managed["metadata"]["managedFields"] = [{"manager": "helm", "operation": "Update", "fieldsType": "FieldsV1",
@@ -216,7 +216,7 @@ def test_the_api_gives_pods_managers_and_the_default_namespace(offline):
     assert "203.0.113.1:80 from other hosts: rejected → not translated" in report(offline)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_placeholder_is_marked(offline):
     write_cluster(offline, objects(proxy_config(), {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
                                                     "metadata": {"name": "main"}, "spec": {"cidrs": ["10.96.0.0/12"]}}))

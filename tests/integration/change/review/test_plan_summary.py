@@ -126,7 +126,7 @@ def window(request, tmp_path):
         yield Window(stack, tmp_path, getattr(request, "param", "iptables"))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
 def test_three_jobs_in_one_window(window):
     lines = window.plan(["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
@@ -152,7 +152,7 @@ def test_three_jobs_in_one_window(window):
     assert red_cards == ["blocked range 203.0.113.0/24"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_floating_ip_is_checked_across_the_fleet(window):
     assert window.plan(["node1", "node2"]) == [
         (f"floating IP {FLOATING} is added: pod 10.244.2.10 on node2. 2 nodes will have it: node[1-2]", False)]
@@ -169,7 +169,7 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
     assert window.plan(["node1"]) == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_floating_ip_on_nodes_with_many_routes(window):
     routes = "".join(f"route add 172.16.{number // 250}.{number % 250} via 192.0.2.1\n" for number in range(1001))
     second, third = window.fleet.nodes["node2"], window.fleet.nodes["node3"]
@@ -183,7 +183,7 @@ def test_a_floating_ip_on_nodes_with_many_routes(window):
         (f"{moves}. the routes on node3 are too many to check. Make sure that they lead it to node2", True)]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
 def test_the_effects_are_those_of_the_whole_run(window):
     window.plan(["node2"], calico_nat_service_loop_block_cidrs=["198.51.100.0/24"])

@@ -21,7 +21,7 @@ from support.harness.playbooks import PlaybookRun, run_playbook
 from support.networks.change_window import FLOATING, POOL, Window
 from support.networks.window_network import NODES, WindowNetwork
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 MOVES = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10"
 NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
 REFUSES = {"node_refuse": ["losses"]}

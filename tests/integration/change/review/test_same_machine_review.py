@@ -13,7 +13,7 @@ import pytest
 from support.harness.fleet import Fleet, cluster, make_nodes
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 NAMES = ("node1", "node2", "node3", "node4")
 SAME = "node[1-2] connect to 192.0.2.1 (Node node1)"

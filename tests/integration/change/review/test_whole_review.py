@@ -17,7 +17,7 @@ from support.harness.node import node
 from support.harness.systemd_machine import systemd_machine
 from support.networks.tried_site import TriedSite, pods
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 SYSCTL_FILE, AGENT = "/etc/sysctl.d/90-nodenet.conf", "/var/lib/nodenet/agent/nodenet.pyz"
 UNITS = "/etc/systemd/system"

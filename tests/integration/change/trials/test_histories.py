@@ -18,7 +18,7 @@ from support.harness.agent import Agent
 from support.harness.waiting import wait_until
 from support.networks.tried_site import DEAD, SPARE, TriedSite, pods, written_batches
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 DB = {"from": "pods", "to": "shop/db"}
 NODES = ["node1", "node2", "node3"]

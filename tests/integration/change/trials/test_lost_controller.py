@@ -16,7 +16,7 @@ from support.networks.path_network import INTERNAL
 from support.networks.tried_site import CLUSTER_IP, SPARE, SiteService, TriedSite, pods
 from support.packets.servers import working
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 SSH = {("router", INTERNAL[4].format(2), 2222)}
 

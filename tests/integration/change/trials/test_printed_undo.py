@@ -53,7 +53,7 @@ def test_the_undo_reaches_only_the_hosts_of_the_run_and_names_the_connections_th
     assert "export the cluster again" in undone.flat
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tmp_path, way):
     before = site.fleet.saves()
@@ -73,7 +73,7 @@ def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tm
     assert site.fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_remove_beside_kube_proxy_takes_only_the_files(site, tmp_path):
     site.set([DB], node_refuse=["losses"], prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
              prerequisites_modules_file=str(tmp_path / "modules.conf"))

@@ -35,7 +35,7 @@ from support.networks.tried_site import (
 )
 from support.packets.servers import working
 
-pytestmark = [pytest.mark.slow, pytest.mark.seeded]
+pytestmark = [pytest.mark.play, pytest.mark.seeded]
 
 PODS, NODES = ([f"{kind}{number}" for number in NUMBERS] for kind in ("pod", "node"))
 EXPECT = [{"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}, {"from": "outside", "to": "shop/web"},

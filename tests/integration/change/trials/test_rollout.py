@@ -81,7 +81,7 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
     assert "unchanged node[1-3]" in after_recap(run) and executions() == [1, 1, 1]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply", "reviews"])
 def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_warned(site, way):
     site.set([DB], {"node2": {"nodenet_probes": [FAILING]}}, node_persistence=False)
@@ -101,7 +101,7 @@ def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_war
     assert not site.fleet.read("reports/rolled-back.json")["changes"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("task", "victim", "play"), [
     ({"ansible.builtin.ping": None, "delegate_to": "gone", "vars": {"ansible_netns_name": "gone"}}, "node1", {}),
     ({"ansible.builtin.meta": "end_host"}, "node1", {"serial": 1}),
@@ -115,7 +115,7 @@ def test_a_batch_whose_hosts_have_left_the_play_ends_the_run(site, task, victim,
     site.run("rollback").ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_sizes_of_the_user_are_kept_and_the_guard_grows_with_their_waves(site):
     site.set([DB], nodenet_serial=3)
     run = site.run("role", "--forks=1").ok()
@@ -127,7 +127,7 @@ def test_sizes_of_the_user_are_kept_and_the_guard_grows_with_their_waves(site):
     assert "for a batch of 3 nodes, which takes 3 turns with 1 fork" in re.sub(r"\s+", " ", before_write)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_default_batches_of_apply_stay_within_the_forks(site):
     with node() as fourth:
         site.fleet.nodes["node4"] = fourth
@@ -136,7 +136,7 @@ def test_the_default_batches_of_apply_stay_within_the_forks(site):
     assert written_batches(run) == [["node1"], ["node2"], ["node3"], ["node4"]]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
     with ExitStack() as stack:
@@ -154,7 +154,7 @@ def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
         assert written_batches(run) == [["node2"], ["node1", "node3"]] and "serial puts" not in run.flat
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_two_plays_of_0_10_0_get_a_canary_that_changes(site):
     site.services["db"].endpoints = list(FAR.values())
     site.set([DB])
@@ -166,7 +166,7 @@ def test_the_two_plays_of_0_10_0_get_a_canary_that_changes(site):
     assert re.search(r"changed node\[2-3\] kube_nat_chains(; node agent)? unchanged node1 3 nodes", after_recap(run))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_pinned_run_stops_at_a_node_that_has_changed_since_the_look(site):
     flush = f"ip netns exec {site.hosts['node2'].name} iptables-nft -t nat -F KUBE-SERVICES"
     site.set([DB], {"node1": {"nodenet_probes": [{"name": "flush", "from": "controller", "command": flush.split()}]}})
@@ -176,7 +176,7 @@ def test_a_pinned_run_stops_at_a_node_that_has_changed_since_the_look(site):
     assert written(site) == ["node1"] and not site.has_guards()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_no_run_or_review_ignores_the_guard_of_another_run(site):
     site.services["db"].endpoints = list(FAR.values())
     site.set([DB], node_persistence=False)

@@ -57,7 +57,7 @@ def test_a_write_that_breaks_a_connection_is_undone(site, way):
         "not tried: pods to outside: name an address and a port", play={"serial": 1})
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
@@ -74,7 +74,7 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     assert site.fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("way", "source", "client"), [
     ("apply", "shop/pod2", "shop/pod2 on node2"), ("role", "node3", "node3"), ("role", "outside", "the controller")])
 def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, source, client):
@@ -85,7 +85,7 @@ def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, sourc
                      "was refused in", "It works again", play={"serial": 1})
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site, way):
     before = site.fleet.saves()
@@ -100,7 +100,7 @@ def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site, way)
     assert site.fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_canary_of_apply_is_a_node_that_changes(site):
     site.set([{"from": "pods", "to": "shop/inner", "via": "node3"}],
              {"node3": {"kube_nat_masquerade_all": True}}, nodenet_serial=[1, "100%"])
@@ -120,7 +120,7 @@ def test_a_role_that_cannot_protect_the_write_refuses_it(site, options, play, re
     assert is_undone(site, "role", reason, options=(*options, *ONLY_NODE1), play=play)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_tags_and_ignored_errors_keep_the_protection(site):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(DEAD.values())
@@ -130,7 +130,7 @@ def test_tags_and_ignored_errors_keep_the_protection(site):
     assert site.fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_plan_pins_the_variable_and_untried_entries_are_no_probe(site, way):
     site.services["db"].endpoints = list(SPARE.values())
@@ -142,7 +142,7 @@ def test_a_plan_pins_the_variable_and_untried_entries_are_no_probe(site, way):
                      node_probe_expectations=False, nodenet_probes=[FAILING])
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way):
     with ExitStack() as stack:
@@ -162,7 +162,7 @@ def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way
         assert not working(site.hosts, connections)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_floating_ip_that_moves_to_a_dead_pod_is_undone(tmp_path):
     with ExitStack() as stack:
         site, floating = TriedSite(stack, tmp_path, with_calico=True), "203.0.113.7"
@@ -176,7 +176,7 @@ def test_a_floating_ip_that_moves_to_a_dead_pod_is_undone(tmp_path):
         assert working(site.hosts, {("router", floating, 8080)})
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_the_next_node_is_a_canary_again_if_the_source_pod_has_ended(site, way):
     site.services["db"].endpoints = list(DEAD.values())
@@ -186,7 +186,7 @@ def test_the_next_node_is_a_canary_again_if_the_source_pod_has_ended(site, way):
     assert written_batches(run) == [["node1"], ["node2"]]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, way):
     with ExitStack() as stack:
@@ -204,7 +204,7 @@ def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, w
         assert (own.exec("cat", name), file.read_text()) == ("0\n", "# of the operator\n")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_probe_of_the_runbook_asks_a_server_from_a_pod(site):
     page = (Path(__file__).resolve().parents[4] / "docs/runbook.md").read_text()
     [block] = [text for text in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL) if "nsenter" in text]
@@ -230,14 +230,14 @@ def with_task(site, command):
     return {"nodenet_probe_tasks": "task.yml"}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_outcome_says_if_the_rollback_has_not_helped(site):
     site.services["db"].endpoints = list(SPARE.values())
     site.set([DB], **with_task(site, "iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset"))
     assert is_undone(site, "role", "still fails, so this run may not be the cause", options=ONLY_NODE1)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_node_is_not_confirmed_if_another_sender_is_lost(site):
     site.services["db"].endpoints = list(SPARE.values())
     command = site.fleet.folder / "ip"
@@ -246,7 +246,7 @@ def test_a_node_is_not_confirmed_if_another_sender_is_lost(site):
     assert is_undone(site, "apply", "rolled back node1 node2 could not try its connections after the write")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_apply_names_the_variables_that_only_the_play_of_the_review_had(site):
     site.set([], node_probe_expectations=False)
     site.fleet.write("more.yml", {"kube_nat_masquerade_all": True})
@@ -259,7 +259,7 @@ def test_apply_names_the_variables_that_only_the_play_of_the_review_had(site):
                      nodenet_probes=[FAILING])
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_failed_probe_names_its_proxy_without_the_login(site, monkeypatch):
     monkeypatch.setenv("http_proxy", f"http://admin:secret@{DEAD[4]}:3128")
     monkeypatch.setenv("no_proxy", "")

@@ -86,7 +86,7 @@ class Workflow:
         return output
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("way", "source"), [("role", "export"), ("apply", "export"), ("apply", "api")])
 def test_review_write_and_rollback_as_jobs(tmp_path, way, source):
     with ExitStack() as stack:
@@ -123,7 +123,7 @@ def test_a_failed_write_ends_in_a_node_that_fails_the_workflow():
     assert not {("review", "failure"), ("rollback", "failure"), (last, "failure")} & NEXT_NODE.keys()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_long_review_and_a_long_result_are_listed_to_their_end(tmp_path, way):
     names = [f"{'long-' * 9}name-{number}" for number in range(24)]
@@ -148,7 +148,7 @@ def test_a_long_review_and_a_long_result_are_listed_to_their_end(tmp_path, way):
         assert "To take node1 back, too: start a job" in result
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_an_incomplete_review_replaces_the_plan_of_an_earlier_job(tmp_path, way):
     with ExitStack() as stack:

@@ -55,14 +55,14 @@ def has_rules(fleet):
     return ":KUBE-" in str(fleet.saves())
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_only_the_id_undoes_the_run_before_a_refusal(fleet):
     fleet.playbook("apply", **REFUSE).failed("default/web1")
     fleet.playbook("rollback", nodenet_rollback_run=assert_kept(fleet)).ok()
     assert not has_rules(fleet)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_each_kind_of_failure_keeps_the_good_run(fleet):
     fleet.playbook("plan").ok()
     fleet.write("empty.json", cluster([], services=0))
@@ -81,7 +81,7 @@ def test_each_kind_of_failure_keeps_the_good_run(fleet):
     assert_kept(fleet)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_failure_with_limit_keeps_the_good_run_on_all_nodes(fleet):
     fleet.playbook("apply", "--limit", "node2", **REFUSE).failed("default/web1")
     # A success on other hosts says nothing about this failure.
@@ -91,7 +91,7 @@ def test_a_failure_with_limit_keeps_the_good_run_on_all_nodes(fleet):
         assert_kept(fleet, *options)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_apply_keeps_the_good_run(fleet, number):
     script = f'cd {fleet.folder}; touch waiting; timeout 60 sh -c "until [ -e end ]; do sleep 0.1; done"'
@@ -106,7 +106,7 @@ def test_an_interrupted_apply_keeps_the_good_run(fleet, number):
     assert_kept(fleet)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_reviews_and_an_apply_without_changes_do_not_block_the_rollback(fleet):
     fleet.playbook("apply", **REFUSE).failed("default/web1")
     fleet.write("same.json", cluster(["10.244.1.5"], services=2))
@@ -117,7 +117,7 @@ def test_reviews_and_an_apply_without_changes_do_not_block_the_rollback(fleet):
     assert not has_rules(fleet)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_later_run_of_another_controller_is_undone(fleet):
     before = fleet.saves()
     fleet.playbook("apply", **REFUSE).failed("default/web1")

@@ -64,7 +64,7 @@ def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[
                           capture_output=True, text=True, check=False)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.timeout(900)
 def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
@@ -105,7 +105,7 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     assert not fleet.playbook("remove").ok().changed()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"]))
@@ -115,7 +115,7 @@ def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_nodenet_planned_input_applies_the_cluster_file_of_the_plan(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"], services=2))
@@ -126,7 +126,7 @@ def test_nodenet_planned_input_applies_the_cluster_file_of_the_plan(fleet: Fleet
         assert "10.244.2.6" not in rules
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
     fleet.role("kube_nat", kube_nat_cluster=str(fleet.folder / "cluster.json")).ok()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
@@ -137,7 +137,7 @@ def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fle
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_node_that_is_not_in_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
     fleet.playbook("plan", "--limit", "node1").ok()
     before = fleet.saves()
@@ -160,7 +160,7 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is None
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
     name = fleet.nodes["node1"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if (nodenet_probe | default({{}})).tcp is defined else '{name}' }}}}"
@@ -170,7 +170,7 @@ def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fleet: Fleet) -> None:
     name = fleet.nodes["node2"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{name}' }}}}"
@@ -185,7 +185,7 @@ def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fle
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_apply_shows_diffs_and_removes_its_temporary_files(
         fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     temporary = fleet.folder / "tmp"
@@ -196,7 +196,7 @@ def test_apply_shows_diffs_and_removes_its_temporary_files(
     assert list(temporary.glob("nodenet-*")) == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
     (fleet.folder / "probe.yml").write_text(yaml.safe_dump([
         {"name": "Create a file", "ansible.builtin.copy": {
@@ -209,7 +209,7 @@ def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
     assert (fleet.folder / "called-node1").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     before = fleet.saves()
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
@@ -219,14 +219,14 @@ def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     assert not (fleet.state_dir("node1") / "guard").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_nodenet_commit_confirm_false_starts_no_guard(fleet: Fleet) -> None:
     fleet.playbook("apply", nodenet_commit_confirm=False).ok()
     assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
     assert not (fleet.state_dir("node2") / "guard").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None:
     fleet.playbook("apply").ok()
     fleet.write("cluster.json", cluster([]))
@@ -238,7 +238,7 @@ def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None
     fleet.playbook("apply", nodenet_refuse=["unmasqueraded"]).ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("name", ["kube_nat_refuse", "node_refuse"])
 def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, name: str) -> None:
     fleet.nodes["node1"].module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True)
@@ -251,7 +251,7 @@ def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, na
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) -> None:
     def apply(next_cluster: dict[str, Any]) -> PlaybookRun:
         replace = ["cp", str(fleet.write("next.json", next_cluster)), str(fleet.folder / "cluster.json")]
@@ -279,14 +279,14 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
     apply({}).failed("refused node2 kube_nat_chains: other changes than planned in KUBE-POSTROUTING")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_unreachable_canary_stops_the_run(fleet: Fleet) -> None:
     for prerequisites in (False, True):
         fleet.playbook("apply", ansible_netns_name="nodenet-test-none", node_prerequisites=prerequisites).failed(
             "2 nodes: 1 unreachable, 1 not reached")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_later_play_reads_the_results_of_the_modules(fleet: Fleet) -> None:
     check = {"ansible.builtin.assert": {"that": ["kube_nat_result.changed", "kube_nat_result.plan.chains.added > 0",
                                                  "calico_nat_masq_result is skipped"]}}
@@ -295,7 +295,7 @@ def test_a_later_play_reads_the_results_of_the_modules(fleet: Fleet) -> None:
     assert "All assertions passed" in fleet.run(str(site), "--limit", "node1").ok().stdout
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_batches_of_the_inventory_are_used(tmp_path, nft_node):
     fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_cluster_file="cluster.json",
                   node_prerequisites=False, nodenet_serial=2)
@@ -304,14 +304,14 @@ def test_the_batches_of_the_inventory_are_used(tmp_path, nft_node):
     assert fleet.playbook("apply", "--check", nodenet_serial=1).ok().text.count("PLAY [Apply]") == 2
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("playbook", "play"), [("remove", "Remove"), ("ipvs_cleanup", "Clean up after IPVS mode")])
 def test_other_playbooks_use_the_batches_of_the_inventory(tmp_path, nft_node, playbook, play):
     fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
     assert fleet.playbook(playbook, "--check").ok().text.count(f"PLAY [{play}]") == 1
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_files_in_the_working_directory_do_not_replace_the_tasks_of_apply(fleet: Fleet) -> None:
     root = Path(__file__).parents[4]
     for path in (*(root / "roles/node/tasks/guard").iterdir(), *(root / "playbooks/tasks").iterdir()):

@@ -13,7 +13,7 @@ from support.drivers.calico_agent import both_dataplanes, foreign_blocks, load_f
 from support.harness.fleet import Fleet, cluster
 from support.readers.calico_nftables import blocks
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.play, pytest.mark.timeout(900)]
 PLAN = {"nodenet_plan": ".nodenet/plan.json"}
 FAILING = [{"name": "no", "command": ["false"], "retries": 0}]
 

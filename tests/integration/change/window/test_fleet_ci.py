@@ -10,7 +10,7 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 from support.samples.reports import junit_outcomes
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 
 @pytest.fixture

@@ -66,7 +66,7 @@ def test_the_module_refuses_nothing_on_a_node_without_rules(mode):
     assert not result.get("failed") and result["traffic"]["effects"]["dropped"] and not result["traffic"]["losses"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @BOTH_WAYS
 def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
@@ -90,7 +90,7 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     assert site.hosts_with("10.244.1.6") == ["node3"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @BOTH_WAYS
 def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
@@ -106,7 +106,7 @@ def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_p
     assert heads(site) == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("keywords", "host"), [
     ({}, "node1"), ({"strategy": "free"}, "node2"),
     *(({"serial": 1, "max_fail_percentage": 100}, host) for host in ("node1", "node2"))], ids=str)
@@ -125,7 +125,7 @@ def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(stack, tmp_
     assert "<h1>The plan may have losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_host_that_the_play_ends_has_not_failed(stack, tmp_path):
     site = Site(stack, tmp_path, "role")
     [play] = yaml.safe_load((tmp_path / "site.yml").read_text())
@@ -136,7 +136,7 @@ def test_a_host_that_the_play_ends_has_not_failed(stack, tmp_path):
     assert "<h1>The plan has no losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "serial", "free", "apply"])
 def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
@@ -148,7 +148,7 @@ def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
     assert "<h1>The plan has losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_path):
     site = Site(stack, tmp_path, "apply")
     for name, host in site.fleet.nodes.items():
@@ -190,7 +190,7 @@ def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysc
     assert host.exec("sysctl", "-n", "net.ipv4.ip_forward") == "0\n" and not sysctls.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_node_without_pods_retires_without_a_broken_expectation(stack, tmp_path):
     site = Site(stack, tmp_path, "role")
     host, export = site.fleet.nodes["node2"], site.fleet.read("cluster.json")
@@ -234,7 +234,7 @@ def shop(nodes, **changes):
     return {"apiVersion": "v1", "kind": "List", "items": items}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
     fleet = Fleet(tmp_path, {})
 

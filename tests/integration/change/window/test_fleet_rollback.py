@@ -83,7 +83,7 @@ def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
     assert runs(agent)[1:] == [("second", "rolled_back", True), ("canary", "rolled_back", False)]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -98,7 +98,7 @@ def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
     assert fleet.saves() == first
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_later_task_is_only_undone_by_the_printed_command(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -111,7 +111,7 @@ def test_a_later_task_is_only_undone_by_the_printed_command(site):
     assert ":KUBE-" not in node1.node.save("ipv4") + node2.node.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -128,7 +128,7 @@ def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
     assert ":KUBE-SVC" in node1.node.save("ipv4") and ":KUBE-" not in node2.node.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_ctrl_c_and_the_next_operator_learn_about_the_guard(site):
     fleet, node1, _node2 = site
     script = f"cd {fleet.folder}; touch probing; until [ -e end ]; do sleep 0.1; done"
@@ -158,7 +158,7 @@ def test_ctrl_c_and_the_next_operator_learn_about_the_guard(site):
     assert ":KUBE-" not in node1.node.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
     fleet, _node1, node2 = site
     probe = {"name": "never", "command": ["false"], "retries": 0, "delay": 0}
@@ -172,7 +172,7 @@ def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
     assert ":KUBE-" not in node2.node.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_rollback_leaves_its_rules_to_a_kube_proxy_that_has_started_since(site):
     fleet, node1, _node2 = site
     window(node1, "first", OLD)

@@ -22,7 +22,7 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 from support.harness.waiting import wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 CTRL_C = b"\x03"
 
 

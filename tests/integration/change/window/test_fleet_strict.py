@@ -53,13 +53,13 @@ def test_a_strict_window_needs_a_plan_a_probe_and_a_guard(fleet: Fleet) -> None:
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_reviewer_needs_no_plan_for_check_mode(fleet: Fleet) -> None:
     assert "+-A KUBE-SERVICES " in fleet.playbook("apply", "--check", "--diff", "--limit", "node1").ok().stdout
     fleet.playbook("apply", "--check", nodenet_strict="ture").failed("nodenet_strict: 'ture' is neither true nor false")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_host_that_is_no_node_stops_a_strict_window_before_any_change(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     before = fleet.saves()
@@ -69,7 +69,7 @@ def test_a_host_that_is_no_node_stops_a_strict_window_before_any_change(fleet: F
     assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_strict_window_refuses_only_the_losses_that_the_plan_did_not_show(fleet: Fleet) -> None:
     def run(playbook: str, *endpoints: list[str], **variables: Any) -> Any:
         fleet.write("cluster.json", with_endpoints(*endpoints))
@@ -86,7 +86,7 @@ def test_a_strict_window_refuses_only_the_losses_that_the_plan_did_not_show(flee
     assert "web0:http has no endpoints" in node.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_strict_window_refuses_a_loss_that_a_firewall_has_caused_since_the_plan(fleet: Fleet) -> None:
     node = fleet.nodes["node1"]
     node.module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True, node_name="node1")
@@ -97,7 +97,7 @@ def test_a_strict_window_refuses_a_loss_that_a_firewall_has_caused_since_the_pla
     assert "10.244.7.7" not in node.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     fleet.set_variables(
@@ -112,7 +112,7 @@ def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
     assert len(re.sub(r" => \n {4}changed: false(\n {4}.*)+", "", run.text).splitlines()) <= 150, run.text
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_ansible_packs_one_module_to_find_that_a_node_is_unchanged(fleet: Fleet) -> None:
     variables = {"nodenet_strict": False, "node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
                  "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}

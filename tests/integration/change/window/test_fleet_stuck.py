@@ -110,7 +110,7 @@ def has_services(fleet, host):
     return "KUBE-SVC-" in fleet.nodes[host].save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_verify_reports_a_frozen_ssh_session_and_leaves_no_ssh(fleet):
     clients = freeze_ssh(fleet)
     fleet.playbook("verify", nodenet_node_timeout=LIMIT).failed(MESSAGE, "waiting for node2", "Drift on: node1")
@@ -120,7 +120,7 @@ def test_verify_reports_a_frozen_ssh_session_and_leaves_no_ssh(fleet):
     wait_until(lambda: not clients(), "ssh has ended", 30)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_plan_waits_only_for_the_first_module_and_kills_it(fleet):
     hang(fleet)
     fleet.playbook("plan", nodenet_node_timeout=LIMIT, node_calico_nat=True,
@@ -141,7 +141,7 @@ def test_each_playbook_has_the_limit(fleet, playbook, variables):
     assert len(hung(fleet)) <= 1
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_limit_covers_the_discovery_of_the_interpreter_and_prepare(fleet):
     hang(fleet)
     set_stuck_variables(fleet, ansible_python_interpreter="auto", ansible_netns_ip_executable=f"{fleet.folder}/python")
@@ -151,7 +151,7 @@ def test_the_limit_covers_the_discovery_of_the_interpreter_and_prepare(fleet):
     assert len(hung(fleet)) <= 2
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_plays_of_the_user_have_no_limit(fleet):
     plays = [{"ansible.builtin.import_playbook": "metal.nodenet.verify"},
              {"hosts": "all", "gather_facts": False, "tasks": [{"ansible.builtin.command": "sleep 2"}]}]
@@ -159,13 +159,13 @@ def test_the_plays_of_the_user_have_no_limit(fleet):
               nodenet_fail_on=["broken"]).ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_invalid_limit_stops_apply_before_it_writes(fleet):
     fleet.playbook("apply", nodenet_node_timeout="5m").failed("nodenet_node_timeout: '5m' is not a whole number")
     assert not has_services(fleet, "node1")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fleet):
     hang(fleet, "iptables-save | grep -q KUBE-SVC-")
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=600)
@@ -177,7 +177,7 @@ def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fl
     fleet.playbook("rollback").ok()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("place", ["write", "probe", "probe task"])
 def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its_batch_expire(fleet, place):
     hangs_on_node2 = ["sh", "-c", "{{ 'sleep 900' if inventory_hostname == 'node2' else 'true' }}"]
@@ -195,14 +195,14 @@ def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its
     wait_until(lambda: not has_services(fleet, "node2"), "node2 has rolled back")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_nodes_that_are_all_slow_may_use_most_of_their_guards(fleet):
     tasks = fleet.write("probes.yml", [{"ansible.builtin.command": "sleep 50"}])
     fleet.playbook("apply", nodenet_serial=2, nodenet_commit_confirm_timeout=90, nodenet_probe_tasks=str(tasks)).ok()
     assert has_services(fleet, "node1") and has_services(fleet, "node2")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_another_playbook_on_the_command_line_takes_neither_limit_nor_report_away(fleet):
     first = fleet.write("first.yml", [{"hosts": "all", "gather_facts": False, "tasks": [{"debug": None}]}])
     hang(fleet)
@@ -211,7 +211,7 @@ def test_another_playbook_on_the_command_line_takes_neither_limit_nor_report_awa
     assert "2 nodes: 1 failed, 1 not reached" in run.stdout.partition("PLAY RECAP")[2].partition("PLAY RECAP")[2]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
     hang_in_write(fleet)
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=15)
@@ -219,7 +219,7 @@ def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
     assert not has_services(fleet, "node1") and not has_services(fleet, "node2")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("name", "stop", "outcome"), [("verify", signal.SIGINT, "failure"),
                                                        ("plan", signal.SIGTERM, "passed")])
 def test_an_interrupted_playbook_reports_the_finished_nodes(fleet, name, stop, outcome):

@@ -202,7 +202,7 @@ def test_a_lockout_stops_its_batch_without_a_gate_until_it_is_accepted(site):
     assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_unknown_effect_on_the_port_is_refused_until_it_is_accepted(site):
     add_rate_limits(site.fleet.nodes["node1"])
     site.review().failed("may take over port 22", "nodenet_accept=ansible-port")

@@ -16,7 +16,7 @@ from support.harness.fleet import Fleet, cluster, make_nodes
 from support.harness.playbooks import PlaybookRun
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 MAPPINGS, CIDRS = "calico_nat_floating_ip_mappings", "calico_nat_service_loop_block_cidrs"
 WEB = {"external": "198.51.100.10", "internal": "10.244.1.5"}
 MAIL = {"external": "198.51.100.11", "internal": "10.244.1.6"}

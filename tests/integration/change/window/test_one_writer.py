@@ -17,7 +17,7 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.playbooks import PlaybookRun
 from support.harness.preloading import node_environment
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 TOP = Path(__file__).parents[4]
 DIAGNOSIS = ("plugin_utils/diagnose", "module_utils/diagnosis", "module_utils/audit", "module_utils/probes")
 CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": []}

@@ -198,7 +198,7 @@ def test_a_protection_holds_in_each_way(make_site, protection, way):
     protection(make_site(way))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.new_processes
 def test_a_pin_does_not_depend_on_the_order_of_sets(make_site, monkeypatch):
     monkeypatch.setattr(preloading, "HAS_PATCHES", False)
@@ -215,7 +215,7 @@ def test_a_pin_does_not_depend_on_the_order_of_sets(make_site, monkeypatch):
     assert site.hosts_with("10.244.1.6") == list(HOSTS)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("current_endpoints", [False, True])
 def test_the_plan_of_one_way_pins_the_other(make_site, current_endpoints):
     site = make_site("role")
@@ -230,7 +230,7 @@ def test_the_plan_of_one_way_pins_the_other(make_site, current_endpoints):
         assert site.hosts_with(f"10.244.1.{pod}") == list(HOSTS)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_plan_in_the_inventory_does_not_pin_the_role_and_one_in_the_play_does(make_site):
     site = make_site("role")
     site.review().ok()
@@ -244,7 +244,7 @@ def test_a_plan_in_the_inventory_does_not_pin_the_role_and_one_in_the_play_does(
     assert site.is_refused("nodenet_plan", "--start-at-task=Manage service rules")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_export_that_is_replaced_after_the_verdict_is_not_written(make_site):
     site = make_site("role")
     site.export(without=["shop/cart"])
@@ -259,7 +259,7 @@ def test_an_export_that_is_replaced_after_the_verdict_is_not_written(make_site):
     assert site.hosts_with("shop/cart") == site.hosts_with("10.244.1.6") == list(HOSTS)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_review(make_site):
     site = make_site("free")
     site.export(pod=6)
@@ -274,7 +274,7 @@ def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_re
     assert site.fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("variable", ["node_refuse", "nodenet_refuse", "calico_nat_refuse"])
 def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
     site = make_site("apply")
@@ -287,14 +287,14 @@ def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
     assert site.hosts_with("KUBE-") == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_task_shows_its_arguments_with_vvv(make_site):
     site = make_site("role")
     task = site.write("-vvv").ok().stdout.partition("Manage service rules]")[2].partition("\nTASK [")[0]
     assert "module_args" in task and "fd00:244::/56" in task
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_each_task_of_a_run_with_step_reads_the_node(make_site):
     site = make_site("role")
     # Ansible evaluates the condition before each task. It flushes the rules after the look.

@@ -283,7 +283,7 @@ def test_absent_names_the_other_services(one, mode):
     assert "It also removes default/app2. " in warning
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_loops_in_a_play(one, tmp_path):
     block = {"metal.nodenet.service_loop_block": {"cidrs": ["{{ item }}"]}}
     (tmp_path / "included.json").write_text(json.dumps([block]))

@@ -80,7 +80,7 @@ def as_watch(objects: dict[str, Any]) -> bytes:
     return b"\n".join(as_json({"type": event, "object": item}) for event, item in events)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("pack", [lambda data: data, gzip.compress], ids=["plain", "gzip"])
 @pytest.mark.parametrize("form", [as_json, as_yaml, as_documents, as_typed_lists, as_json_lines, as_watch])
 @pytest.mark.sampled(every=5)
@@ -93,7 +93,7 @@ def test_all_formats_of_a_cluster_file_have_the_same_result(nft_node: Node, tmp_
     assert changed(done) == 0, done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("paths", [["files/0.json", "files/1.json"], "files/0.json,files/1.json", "files"])
 @pytest.mark.sampled(every=3)
 def test_several_files_have_the_same_result(nft_node: Node, tmp_path: Path, paths: object) -> None:
@@ -125,7 +125,7 @@ FILES["felixconfigurations.json"] = {"kind": "List", "items": [
 FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.values() for item in one["items"])]}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("page", "changes", "shown"), [
     pytest.param(kube_nat_chains, 5, "default/web:http (tcp)", id="kube_nat_chains"),
     pytest.param(calico_masq, 5, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
@@ -170,7 +170,7 @@ BROKEN = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("kind", BROKEN)
 @pytest.mark.sampled(every=6)
 def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, tmp_path: Path, kind: str) -> None:
@@ -183,7 +183,7 @@ def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, 
     assert nft_node.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_temporary_files_are_removed_from_the_node(nft_node: Node, tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(as_json(CLUSTER))
     remote = tmp_path / "remote"
@@ -193,13 +193,13 @@ def test_temporary_files_are_removed_from_the_node(nft_node: Node, tmp_path: Pat
     assert list(remote.iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_remote_src_reads_a_file_on_the_node(nft_node: Node, tmp_path: Path) -> None:
     (tmp_path / "remote.json.gz").write_bytes(gzip.compress(as_json(CLUSTER)))
     assert changed(play(nft_node, tmp_path, [task(cluster=str(tmp_path / "remote.json.gz"), remote_src=True)])) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_diff_of_check_mode_starts_with_the_effects_on_connections(nft_node: Node, tmp_path: Path) -> None:
     def tasks(*pods: str) -> list[dict[str, Any]]:
         return [task(services=[service()], endpoint_slices=[endpoint_slice(*pods)], layout="1.36")]

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.new_processes
 MODULES = sorted(path.stem for path in (TOP / "plugins/modules").glob("[a-z]*.py"))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_each_module_documents_whether_it_supports_async(nft_node, tmp_path):
     names = [f"metal.nodenet.{module}" for module in MODULES]
     pages = json.loads(subprocess.run(["ansible-doc", "--json", *names], stdin=subprocess.DEVNULL, capture_output=True,

@@ -30,7 +30,7 @@ def check(*conditions):
     return {"ansible.builtin.assert": {"that": list(conditions)}}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_diff_false_hides_the_diff_of_a_task_a_loop_and_a_block(fleet):
     run = play(fleet, "--check", "--diff", tasks=[
         {**BLOCK, "diff": False, "register": "hidden"}, {**BLOCK, "diff": "{{ false }}", "loop": [1]},
@@ -41,13 +41,13 @@ def test_diff_false_hides_the_diff_of_a_task_a_loop_and_a_block(fleet):
     assert RULE in shown
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_registered_result_has_its_diff_in_a_run_without_the_option(fleet):
     play(fleet, "--check", tasks=[{**BLOCK, "register": "plain"}, {**BLOCK, "diff": False, "register": "off"},
                                   check("plain.diff | length > 0", "off.diff == plain.diff")])
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_diff_false_hides_the_diffs_of_a_role_but_not_those_of_its_report(fleet):
     roles = [{"role": "metal.nodenet.node", "diff": False}]
     variables = {"node_calico_nat": True, "nodenet_dir": str(fleet.folder / "report"),
@@ -62,7 +62,7 @@ def test_diff_false_hides_the_diffs_of_a_role_but_not_those_of_its_report(fleet)
         assert "KUBE-SVC" in (fleet.folder / "report/review.md").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_diff_false_hides_the_diff_of_a_rollback_and_of_the_cleanup_of_ipvs(fleet):
     fleet.role("kube_nat", kube_nat_cluster="cluster.json", kube_nat_node_name="node1").ok()
     fleet.nodes["node1"].exec("ipset", "create", "KUBE-CLUSTER-IP", "hash:ip,port")

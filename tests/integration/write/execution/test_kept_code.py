@@ -143,7 +143,7 @@ class Site:
 BLOCK = {"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/12"], "state_dir": "{{ node_state_dir }}"}}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_audit_leaves_no_code_and_a_removal_deletes_it(tmp_path, host):
     site = Site(tmp_path, host)
     site.fleet.playbook("verify", ansible_become=False).failed("Drift on: node1")
@@ -154,7 +154,7 @@ def test_an_audit_leaves_no_code_and_a_removal_deletes_it(tmp_path, host):
     assert not site.kept.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba")
 def test_another_python_compiles_the_kept_archive_again(tmp_path, host):
     site = Site(tmp_path, host)
@@ -164,7 +164,7 @@ def test_another_python_compiles_the_kept_archive_again(tmp_path, host):
     assert len(list(site.kept.glob("*.bytecode"))) == 2
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_async_become_delegation_and_no_log_work(tmp_path, host):
     site = Site(tmp_path, host)
     trace = {"metal.nodenet.packet_trace": {"destination": "127.0.0.1", "destination_port": 80}}

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 import pytest
 from support.harness.ansible_cli import run_ansible
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 # Unique names, because several test processes can run at the same time.
 BLUE, GREEN, LEFT = (f"nodenet-test-{name}-{os.getpid()}" for name in ("blue", "green", "left"))

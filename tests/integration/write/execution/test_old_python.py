@@ -17,7 +17,7 @@ import yaml
 from live.binaries import binary
 from support.harness.fleet import Fleet, cluster, make_nodes
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba"),
+pytestmark = [pytest.mark.play, pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba"),
               pytest.mark.new_processes]
 RHEL_8, UBUNTU_20 = "3.6.15", "3.8.20"
 RELEASES = {RHEL_8: 'ID="rocky"\nID_LIKE="rhel centos fedora"\nVERSION_ID="8.10"\n',

@@ -74,7 +74,7 @@ def fleet_with(privileges, node, folder):
                  prerequisites_modules_file=str(folder / "modules.conf"))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("playbook", "variables"), [
     ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "service": "default/web0"}), ("plan", {}),
     ("apply", {}), ("prepare", {}), ("nftables_readiness", {}), ("rollback", {}), ("remove", {}),
@@ -84,13 +84,13 @@ def test_each_playbook_names_become(nft_node, folder, playbook, variables):
     assert re.search(rf"this task needs .*? user {NOBODY}( has)?\. Set become: true", run.flat), run.text
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_root_without_the_capability_is_not_told_to_become_root(nft_node, folder):
     run = fleet_with("--bounding-set=-net_admin", nft_node, folder).playbook("verify")
     assert "become" not in run.failed("runs as root, but without the capability NET_ADMIN").flat
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_user_with_the_capability_needs_only_a_state_directory(nft_node, folder):
     fleet = fleet_with(WITH_NET_ADMIN, nft_node, folder)
     task = {"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/12"], "state_dir": "{{ node_state_dir }}"}}

@@ -19,7 +19,7 @@ from support.harness.node import Node, node
 from support.harness.playbooks import PlaybookRun, changed, failure, run_plays, state_dir
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 MODULE = "metal.nodenet.kube_nat_chains"
 

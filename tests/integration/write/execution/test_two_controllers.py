@@ -27,7 +27,7 @@ main()
 """
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("system", [255, 19])
 def test_another_python_changes_nothing(nft_node, tmp_path, system):
     fleet = Fleet(tmp_path, {"node1": nft_node})

@@ -234,7 +234,7 @@ def test_the_first_run_warns_if_the_follower_may_not_read_pods(run, nft_node, tm
             assert ("nodenet_follow_floating_ips" in warnings) != may_read
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_pod_that_the_follower_loses_and_regains_is_no_drift(nft_node, tmp_path):
     nft_node.ip("route", "replace", "default", "via", "192.0.2.1")
     fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json", node_kube_nat=False,

@@ -246,7 +246,7 @@ def names_in(folder: Path) -> list[str]:
     return sorted(path.stem for path in folder.iterdir())
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet) -> None:
     applied, units, before = fleet.state_dir("node1") / "applied", fleet.folder / "units", fleet.saves()
     variables = {"node_persistence": "false", "kube_nat_masquerade_all": True}
@@ -263,13 +263,13 @@ def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_remove_does_not_warn_about_the_configurations_that_it_deletes(fleet: Fleet) -> None:
     assert "last-applied configuration of" not in fleet.playbook("remove").ok().flat
     assert not fleet.state_dir("node1").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_plan_without_persistence_reports_an_unreachable_node(tmp_path: Path) -> None:
     with node("nft") as gone:
         fleet = Fleet(tmp_path, {"node1": gone}, nodenet_cluster_file="cluster.json", node_persistence=False)

@@ -465,7 +465,7 @@ def assert_no_blanks():
     assert read_runtime_file(f"input-{KUBE}")["blanks"] == []
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     fleet.role("node", node_calico_nat=True).ok()
     # The empty defaults of the role are no blanks, or each run would check its modules twice.
@@ -481,7 +481,7 @@ def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     assert SECOND["external"] not in fleet.saves()["node1"]["ipv4"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_plan_and_apply_judge_a_null_in_the_cluster_objects(tmp_path, nft_node):
     fleet = Fleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, node_persistence=False,
                   nodenet_commit_confirm=False, node_families=["ipv4"])
@@ -493,7 +493,7 @@ def test_plan_and_apply_judge_a_null_in_the_cluster_objects(tmp_path, nft_node):
     assert fleet.saves() == before
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_role_and_plan_warn_about_entries_without_node_calico_nat(fleet):
     def warns(run):
         return "because node_calico_nat is not set" in run.ok().flat

@@ -184,7 +184,7 @@ def test_readiness_names_what_it_could_not_check(nft_node, sent):
     assert not result["ready"] and "contains no Service" in result["not_checked"][-1]["reason"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_snapshots_tell_which_kinds_were_read(kube_node, tmp_path):
     lists = {"/api/v1/services": ("v1", "Service"), "/api/v1/nodes": ("v1", "Node"), "/api/v1/pods": ("v1", "Pod"),
              "/apis/discovery.k8s.io/v1/endpointslices": ("discovery.k8s.io/v1", "EndpointSlice"),
@@ -207,7 +207,7 @@ def test_snapshots_tell_which_kinds_were_read(kube_node, tmp_path):
     assert not rules(kube_node, "nat", "cali-fip-dnat")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path):
     fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file=str(tmp_path / "cluster.json"),
                   node_calico_nat=False, node_name="node1")
@@ -223,7 +223,7 @@ def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path)
     fleet.playbook("plan").failed("3 of 13 services are missing")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_audit_fails_if_its_export_lets_it_compare_no_node(kube_node, tmp_path):
     fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file="cluster.json", node_calico_nat=False,
                   node_name="node1")

@@ -149,7 +149,7 @@ def fleet(nft_node, tmp_path):
     return fleet
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["apply", "plan", "role", "role --check"])
 def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):
     def run(**variables):
@@ -163,13 +163,13 @@ def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):
     assert ("kube-dns" in json.dumps(fleet.saves())) == (way not in ("apply", "role"))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_audit_reports_the_services(fleet):
     run = fleet.playbook("verify")
     assert "kube-system/kube-dns" in run.flat and "is incomplete" not in run.flat
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_preview_reports_the_deletion_of_the_dns(fleet):
     fleet.write("cluster.json", {"kind": "List", "items": [NODE, *ALL]})
     run = fleet.playbook("plan", nodenet_proposed_deletions=str(fleet.write("deleted.json", DNS[0])))

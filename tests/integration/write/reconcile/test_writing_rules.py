@@ -13,7 +13,7 @@ from support.harness.fleet import TOP, Fleet, cluster
 from support.networks.pod_network import PodNetwork
 from support.packets.traffic import REFUSED, Reply, replying_server, request, run_server
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 _PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("guide/modules.md", "writing-rules.md"))
 _BLOCKS = re.findall(r"```yaml\n(- .*?)```", _PAGES, re.DOTALL)

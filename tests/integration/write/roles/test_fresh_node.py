@@ -149,7 +149,7 @@ def fleet(nft_node: Node, tmp_path: Path) -> Fleet:
                  calico_nat_host_ips=False, calico_nat_service_loop_block=False)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_role_reviews_a_fresh_node_and_refuses_losses_in_its_first_run(fleet: Fleet) -> None:
     review = fleet.role("node", "--check", "--diff").ok().flat
     for text in ("would install ipset, iptables", "KUBE-SERVICES", "cali40masq-ipam-pools"):
@@ -158,7 +158,7 @@ def test_the_role_reviews_a_fresh_node_and_refuses_losses_in_its_first_run(fleet
     assert "10.244.0.0/16" in fleet.nodes["node-1"].exec("ipset", "save")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_plan_of_a_fresh_node_holds_when_it_has_the_commands(fleet: Fleet) -> None:
     assert "lacks the package ipset" in fleet.playbook("plan").ok().flat
     (fleet.folder / "fresh").unlink()
@@ -166,7 +166,7 @@ def test_the_plan_of_a_fresh_node_holds_when_it_has_the_commands(fleet: Fleet) -
     assert "10.244.0.0/16" in fleet.nodes["node-1"].exec("ipset", "save")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_package_lists_are_updated_once_and_not_in_check_mode(nft_node: Node, tmp_path: Path) -> None:
     """The real apt has its own directories, and a dpkg that only records its arguments."""
     if subprocess.run(["/usr/bin/python3", "-c", "import apt"], check=False).returncode:

@@ -16,7 +16,7 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.waiting import wait_until
 from support.samples.builders import service
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 
 FORWARDING = "net.ipv6.conf.all.forwarding"
 LOCALNET = "net.ipv4.conf.all.route_localnet"

@@ -13,7 +13,7 @@ from support.harness.node import LOCK
 from support.networks.calico_pods import CLIENT, NODE, PORT, serving_pods
 from support.packets.traffic import Reply, request, run_server
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("routing")]
+pytestmark = [pytest.mark.play, pytest.mark.usefixtures("routing")]
 
 
 @pytest.fixture

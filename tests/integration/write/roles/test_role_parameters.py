@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from support.harness.fleet import Fleet, cluster
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("routing")]
+pytestmark = [pytest.mark.play, pytest.mark.usefixtures("routing")]
 
 FLOATING = {"calico_nat_floating_ip_mappings__web": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]}
 

@@ -66,7 +66,7 @@ def floating(last):
     return [{"external": "198.51.100.10", "internal": f"10.244.1.{last}"}]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("variables", [{}, {"kube_nat_mode": "nftables", "node_refuse": ["losses"]},
                                        {"node_persistence": False}], ids=["defaults", "gate", "no persistence"])
 def test_a_run_without_changes_is_one_execution(tmp_path, nodes, variables):
@@ -122,7 +122,7 @@ def rules_of(host):
     return host.saves(), sorted(sets), sorted(tables)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.timeout(120 * ROUNDS)
 def test_the_role_has_the_results_and_rules_of_single_tasks(tmp_path, nodes):
     site, chance = Site(tmp_path, *nodes), random.Random(94)

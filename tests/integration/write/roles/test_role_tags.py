@@ -11,7 +11,7 @@ import pytest
 from support.harness.fleet import TOP, Fleet
 from support.samples.builders import service
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.play
 [_ROW] = re.findall(r"(?m)^\| (`prerequisites`.*?) \|", (TOP / "roles/node/README.md").read_text())
 ROLES = re.findall(r"`(\w+)`", _ROW)
 #: A task of each role that does its work.

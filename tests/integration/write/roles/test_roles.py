@@ -41,7 +41,7 @@ def sysctl(one: Node, name: str) -> str:
 
 # ---- prerequisites ----
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     for name in (FORWARD, LOCALNET):
@@ -62,7 +62,7 @@ def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
         assert "bridge" not in kept
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
@@ -73,7 +73,7 @@ def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(fleet: Flee
     assert sysctl(one, LOCALNET) == "1"
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("mode", "expected"), [("iptables", "1"), ("nftables", "0")])
 def test_the_role_node_sets_route_localnet_only_in_iptables_mode(fleet: Fleet, mode: str, expected: str) -> None:
     """The rules of nftables mode do not keep other hosts away from the node's loopback addresses."""
@@ -83,7 +83,7 @@ def test_the_role_node_sets_route_localnet_only_in_iptables_mode(fleet: Fleet, m
     assert sysctl(node, LOCALNET) == expected
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_can_be_disabled(fleet: Fleet) -> None:
     assert not fleet.role("prerequisites", **DISABLED, prerequisites_route_localnet="never").ok().changed()
     assert not (fleet.folder / "sysctl.conf").exists()
@@ -98,7 +98,7 @@ def in_mounts(folder: Path, *commands: str) -> dict[str, str]:
     return {"ansible_python_interpreter": str(python)}
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{FORWARD}=1", f"{LOCALNET}=0")
@@ -120,7 +120,7 @@ module.exit_json(changed=True)
 EXTRA_MODULES = f"kernel-modules-extra-{os.uname().release}"
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("name", "version", "has_iptables", "result"), [
     ("Rocky", "10.1", True, f"installed ipset, {EXTRA_MODULES}."),
     ("Rocky", "10.1", False, f"installed {EXTRA_MODULES}."),
@@ -147,7 +147,7 @@ def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, ve
     assert result in done.flat, done.text
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize("calico", [{}, {
     "node_calico_nat": True, "calico_nat_dataplane": "nftables", "calico_nat_floating_ip_mappings": [],
     "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
@@ -176,7 +176,7 @@ def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str,
     assert re.search(r"installed (kmod, )?nftables\.", done.ok().flat)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides_it(fleet: Fleet) -> None:
     own, directory = fleet.folder / "mine.conf", fleet.folder / "sysctl.d"
     directory.mkdir()
@@ -192,7 +192,7 @@ def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides
     assert (own.read_text(), own.stat().st_mode & 0o777) == (f"# mine\nvm.swappiness = 3\n{FORWARD}=1\n", 0o640)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> None:
     node = fleet.nodes["node-1"]
     node.exec("sysctl", "-qw", f"{LOCALNET}=0")
@@ -203,7 +203,7 @@ def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> 
     assert sysctl(node, LOCALNET) == "0"
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("variable", "value"), [("prerequisites_route_localnet", "sometimes"),
                                                  ("prerequisites_install", "perhaps")])
 def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet, variable: str, value: str) -> None:
@@ -211,7 +211,7 @@ def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet, 
     assert not (fleet.folder / "sysctl.conf").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_are_removed(fleet: Fleet) -> None:
     fleet.role("prerequisites", **{**DISABLED, "prerequisites_ip_forward": True}).ok()
     assert (fleet.folder / "sysctl.conf").exists()
@@ -230,7 +230,7 @@ is-enabled) echo enabled ;;
 esac"""
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
         fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     shims = Shims(fleet.folder / "shims")
@@ -265,7 +265,7 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
     assert not fleet.role("node", **cluster, node_persistence="false", tasks_from="remove").ok().changed()
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_role_node_has_one_task_for_each_step_and_tags_select_them(fleet: Fleet) -> None:
     play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}]))
     variables = {**DISABLED, "prerequisites_ip_forward": True, "persistence_units": "never",
@@ -286,7 +286,7 @@ def test_the_role_node_has_one_task_for_each_step_and_tags_select_them(fleet: Fl
     assert done() == [True, True, True]
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: Fleet) -> None:
     shell, log = fleet.folder / "sh", fleet.folder / "commands"
     shell.write_text(f'#!/bin/sh\necho call >>{log}\nexec /bin/sh "$@"\n')
@@ -300,7 +300,7 @@ def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: F
     assert (run.changed(), run.stdout.count("TASK ["), log.read_text().count("call")) == (False, 2, 2)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_state_absent_installs_neither_prerequisites_nor_units(fleet: Fleet) -> None:
     variables = {"node_state": "absent", "prerequisites_install": False, "prerequisites_br_netfilter": False,
                  "persistence_units": "never"}
@@ -370,7 +370,7 @@ def _constant(path: Path, name: str) -> dict[str, Any]:
     raise AssertionError(f"{path} has no {name}")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     kube = {"kube_nat_services": [service()], "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],
@@ -392,7 +392,7 @@ def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     assert "cali-" not in left
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
     off = {"calico_nat_floating_ip": False, "calico_nat_host_ips": False, "calico_nat_masq": False}
     fleet.role("calico_nat", **off, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"]).ok()
@@ -401,12 +401,12 @@ def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
     assert "cali-nat-outgoing" not in text
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_error_for_an_invalid_value_names_the_variable(fleet: Fleet) -> None:
     fleet.role("kube_nat", kube_nat_layout="1.23", kube_nat_services=[service()]).failed("kube_nat_layout", "1.23")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_path: Path) -> None:
     (tmp_path / "c.json").write_text(json.dumps({"kind": "List", "items": [service(), endpoint_slice("10.0.0.1")]}))
     invalid = {"kube_nat_cluster": "c.json", "kube_nat_detect_local": {"mode": "cluster_cidr", "cidrs": ["x"]}}
@@ -417,7 +417,7 @@ def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_pat
     fleet.role("node", node_cluster=["c.json"], node_lock_timeout=0, **DISABLED).failed("node_lock_timeout: 0 seconds")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet: Fleet) -> None:
     """The play has the defaults of kube_nat, such as kube_nat_state: present. They must not hide node_state."""
     one = fleet.nodes["node-1"]
