@@ -50,6 +50,7 @@ def losses(repository):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_the_job_renders_the_head_and_the_merge_base(repository):
     # Since the branch began, main has got the Service db. So the branch deletes only web.
     (repository / APPS / "db.in").unlink()

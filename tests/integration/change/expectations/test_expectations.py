@@ -152,7 +152,7 @@ def test_the_rules_of_other_programs_count(reviews, action, state):
     assert "in chain f of table inet site" in reviews.text
 
 
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.parametrize("way", ["role", pytest.param("apply", marks=pytest.mark.ci)])
 @pytest.mark.play
 def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way):
     lists = {"node_expect": [{"from": "pods", "to": "shop/cart"}, {"from": "pods", "to": "outside", "via": "typo"}],

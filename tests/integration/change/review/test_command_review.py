@@ -56,6 +56,7 @@ def begin_move(site, **variables):
     site.set({"node2": {"calico_nat_floating_ip_mappings": mappings(2)}}, **ONLY_FLOATING, **variables)
 
 
+@pytest.mark.ci
 def test_two_plays_have_one_review_and_a_later_refusal_names_what_was_written(site):
     site.fleet.write("site.yml", [play("node1"), play("node2")])
     site.export(without=["shop/cart"])

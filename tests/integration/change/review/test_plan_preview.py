@@ -134,6 +134,7 @@ def test_an_archive_gives_the_preview_of_the_nodes(fleet):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_refused_effect_fails_its_manifest(offline):
     write_cluster(offline, objects(proxy_config()))
     harmless = manifest(offline, "db.yml", endpoint_slice("10.244.2.6", name="db-a", service_name="db"))

@@ -135,6 +135,7 @@ def test_a_service_that_works_is_not_listed_under_a_blocked_range(host: Node) ->
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path: Path) -> None:
     probes = [{"name": "shop", "url": "https://admin:SECRET@{{ inventory_hostname }}:8443/SECRET?key=SECRET",
                "from": "controller"}, {"name": "login", "command": ["/usr/bin/curl", "-u", "admin:SECRET"]}]

@@ -55,6 +55,7 @@ def set_window(window, floating_hosts, **variables):
     window.set(floating_hosts, node_cluster="cluster.json", **variables)
 
 
+@pytest.mark.ci
 def test_the_role_shows_and_saves_the_summary_of_a_plan(window):
     set_window(window, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
                calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])

@@ -123,7 +123,8 @@ def test_the_result_of_a_random_history_agrees_with_the_nodes(site, seed):
     print(way, plays, sizes, victim, fault, execution, [host["result"] for host in result["hosts"].values()])
 
 
-@pytest.mark.parametrize(("way", "execution"), [("role", 5), ("apply", 6), ("role", 2), ("apply", 2)])
+@pytest.mark.parametrize(("way", "execution"), [
+    ("role", 5), ("apply", 6), ("role", 2), pytest.param("apply", 2, marks=pytest.mark.ci)])
 def test_both_nodes_of_a_floating_ip_stay_old_if_one_fails(site, way, execution):
     floating = {"external": "203.0.113.7"}
     site.services["db"].endpoints, endpoints = [*pods(1)], site.services["db"].endpoints
@@ -156,6 +157,7 @@ def test_no_later_play_writes_after_a_rollback_although_ansible_goes_on(site, tm
     assert "before its handlers" not in run.flat
 
 
+@pytest.mark.ci
 def test_a_result_names_the_handlers_that_have_not_run_and_a_rollback_replaces_it(site):
     site.set([DB], {"node2": {"nodenet_probes": [{"name": "health", "command": ["false"], "retries": 0}]}})
     notifying = {"ansible.builtin.debug": None, "changed_when": True, "notify": "restart"}

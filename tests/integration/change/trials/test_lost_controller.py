@@ -69,6 +69,7 @@ def test_after_a_lockout_in_the_second_batch(site):
     assert working(site.hosts, SSH, 1)
 
 
+@pytest.mark.ci
 def test_after_the_controller_is_killed(site):
     rules = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())

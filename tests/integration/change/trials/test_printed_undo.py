@@ -31,7 +31,7 @@ def run_printed(site, text):
                           namespace=site.hosts["router"].name)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.ci
 def test_the_undo_reaches_only_the_hosts_of_the_run_and_names_the_connections_that_fail(site):
     site.services["db"].endpoints = [DEAD[4], FAR[6]]

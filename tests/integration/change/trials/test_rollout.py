@@ -42,7 +42,7 @@ def after_recap(run):
     return re.sub(r"\s+", " ", run.stdout.rpartition("PLAY RECAP")[2])
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.ci
 def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_result(site):
     folder = site.fleet.folder
@@ -177,6 +177,7 @@ def test_a_pinned_run_stops_at_a_node_that_has_changed_since_the_look(site):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_no_run_or_review_ignores_the_guard_of_another_run(site):
     site.services["db"].endpoints = list(FAR.values())
     site.set([DB], node_persistence=False)

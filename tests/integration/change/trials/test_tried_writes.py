@@ -76,7 +76,8 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
 
 @pytest.mark.play
 @pytest.mark.parametrize(("way", "source", "client"), [
-    ("apply", "shop/pod2", "shop/pod2 on node2"), ("role", "node3", "node3"), ("role", "outside", "the controller")])
+    pytest.param("apply", "shop/pod2", "shop/pod2 on node2", marks=pytest.mark.ci),
+    ("role", "node3", "node3"), ("role", "outside", "the controller")])
 def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, source, client):
     of_hosts = site.keep_input_of(["node2", "node3"])
     site.services["web"].endpoints += pods(3)[1:]
@@ -86,7 +87,7 @@ def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, sourc
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
 def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site, way):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
@@ -107,7 +108,7 @@ def test_the_canary_of_apply_is_a_node_that_changes(site):
     assert is_undone(site, "apply", "rolled back node3", "timed out after it", "not reached node[1-2]")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.ci
 @pytest.mark.parametrize(("options", "play", "reason"), [
     ((), {"strategy": "free"}, "the strategy free"), (("--skip-tags", "always"), {}, "no guard is armed"),
@@ -187,7 +188,7 @@ def test_the_next_node_is_a_canary_again_if_the_source_pod_has_ended(site, way):
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
 def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, way):
     with ExitStack() as stack:
         site, file = TriedSite(stack, tmp_path, "bridge"), tmp_path / "sysctl.conf"

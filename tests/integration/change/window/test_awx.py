@@ -87,7 +87,8 @@ class Workflow:
 
 
 @pytest.mark.play
-@pytest.mark.parametrize(("way", "source"), [("role", "export"), ("apply", "export"), ("apply", "api")])
+@pytest.mark.parametrize(("way", "source"), [
+    pytest.param("role", "export", marks=pytest.mark.ci), ("apply", "export"), ("apply", "api")])
 def test_review_write_and_rollback_as_jobs(tmp_path, way, source):
     with ExitStack() as stack:
         workflow = Workflow(stack, tmp_path, way, source)

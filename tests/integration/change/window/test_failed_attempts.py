@@ -56,6 +56,7 @@ def has_rules(fleet):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_only_the_id_undoes_the_run_before_a_refusal(fleet):
     fleet.playbook("apply", **REFUSE).failed("default/web1")
     fleet.playbook("rollback", nodenet_rollback_run=assert_kept(fleet)).ok()

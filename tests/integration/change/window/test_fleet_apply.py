@@ -66,6 +66,7 @@ def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[
 
 @pytest.mark.play
 @pytest.mark.timeout(900)
+@pytest.mark.ci
 def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
                         node_prerequisites=False, persistence_units="never")
@@ -127,6 +128,7 @@ def test_nodenet_planned_input_applies_the_cluster_file_of_the_plan(fleet: Fleet
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
     fleet.role("kube_nat", kube_nat_cluster=str(fleet.folder / "cluster.json")).ok()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
@@ -210,6 +212,7 @@ def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     before = fleet.saves()
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}

@@ -33,6 +33,7 @@ def files(fleet):
     return {path.name for path in (fleet.folder / ".nodenet").iterdir() if path.is_file()}
 
 
+@pytest.mark.ci
 def test_plan_fails_on_changes_only_if_asked_and_leaves_no_old_result(fleet):
     fleet.playbook("plan", "--limit=node1", nodenet_fail_on=["broken", "differs", "failed", "not compared"]).ok()
     assert outcomes(fleet, "plan") == {"node1": "passed"}

@@ -172,7 +172,7 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
     assert run.flat.count("kube-proxy is running") == 1
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.ci
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysctl(stack, tmp_path, way):

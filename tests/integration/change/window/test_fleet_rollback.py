@@ -84,6 +84,7 @@ def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -173,6 +174,7 @@ def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_rollback_leaves_its_rules_to_a_kube_proxy_that_has_started_since(site):
     fleet, node1, _node2 = site
     window(node1, "first", OLD)

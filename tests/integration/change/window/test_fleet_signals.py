@@ -146,6 +146,7 @@ def test_ctrl_c_while_a_task_sends_its_result(window):
     assert window.screen().count(window.note()) == 1, window.screen()
 
 
+@pytest.mark.ci
 def test_a_cancelled_job_without_a_terminal_names_the_guard_on_standard_error(window):
     with window.probing("2>errors | tee log", has_terminal=False) as shell:
         os.killpg(shell.pid, signal.SIGTERM)

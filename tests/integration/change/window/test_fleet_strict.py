@@ -87,6 +87,7 @@ def test_a_strict_window_refuses_only_the_losses_that_the_plan_did_not_show(flee
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_strict_window_refuses_a_loss_that_a_firewall_has_caused_since_the_plan(fleet: Fleet) -> None:
     node = fleet.nodes["node1"]
     node.module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True, node_name="node1")

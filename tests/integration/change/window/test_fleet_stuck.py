@@ -166,6 +166,7 @@ def test_an_invalid_limit_stops_apply_before_it_writes(fleet):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fleet):
     hang(fleet, "iptables-save | grep -q KUBE-SVC-")
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=600)

@@ -193,7 +193,7 @@ def site(request, tmp_path):
         yield created
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.ci
 def test_a_lockout_stops_its_batch_without_a_gate_until_it_is_accepted(site):
     site.review().failed("LOSS + Service default/git", "a process of the node loses port 22/tcp")

@@ -133,6 +133,7 @@ def test_a_near_miss_on_a_later_host_stops_apply_before_the_first_one(pair, vari
     assert "KUBE-" not in rules(pair)
 
 
+@pytest.mark.ci
 def test_a_near_miss_of_a_protection_stops_the_role_but_not_a_rollback(fleet):
     fleet.role("node", node_refusee=["dropped"]).failed("Did you mean node_refuse?")
     assert "KUBE-" not in rules(fleet)

@@ -190,7 +190,7 @@ def test_the_role_writes_only_its_plan(make_site):
     a_pinned_run_writes_only_the_plan(make_site("role"))
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.parametrize(("protection", "way"), [
     pytest.param(protection, way, marks=[pytest.mark.ci] if way == ways[number % len(ways)] else [])
     for number, (protection, ways) in enumerate(PROTECTIONS.items()) for way in ways])
