@@ -59,7 +59,8 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("naming", [{}, {"node_name": "{{ inventory_hostname }}"}], ids=["default", "repeated"])
+@pytest.mark.parametrize("naming", [pytest.param({}, marks=pytest.mark.ci), {"node_name": "{{ inventory_hostname }}"}],
+                         ids=["default", "repeated"])
 def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, naming: dict[str, str]) -> None:
     configure(fleet, kube_nat_detect_local={"mode": "node_cidr"}, node_persistence=False, **naming)
     fleet.role("node", "--limit=!db1", node_cluster="cluster.json").ok()

@@ -233,6 +233,7 @@ def run_verify(source: Source, *arguments: str) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
+@pytest.mark.ci
 def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) -> None:
     web = service()
     server.set_list("/api/v1/services", "v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])

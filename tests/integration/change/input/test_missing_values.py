@@ -144,7 +144,7 @@ def test_the_playbooks_gather_the_facts_that_a_variable_uses(pair, version):
     assert pair.nodes["node1"].save("ipv4") == rules
 
 
-@pytest.mark.parametrize("version", ["", "2.18"])
+@pytest.mark.parametrize("version", [pytest.param("", marks=pytest.mark.ci), "2.18"])
 def test_a_variable_of_a_later_module_or_batch_stops_the_first_write(pair, version):
     variable = "calico_nat_floating_ip_mappings"
     write_files(pair.folder, {"host_vars/node2.yml": {

@@ -31,6 +31,7 @@ def site(request, tmp_path):
 
 
 @pytest.mark.play
+@pytest.mark.parametrize("site", [pytest.param("role", marks=pytest.mark.ci), "apply"], indirect=True)
 def test_a_pinned_run_goes_back_only_if_its_plan_has_shown_that(site):
     edit = {"nodenet_current_endpoints": True, "kube_nat_masquerade_all": True}
     export(site, pod=5, version=2)

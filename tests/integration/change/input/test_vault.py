@@ -114,6 +114,7 @@ def test_a_module_gets_the_objects(nft_node, tmp_path):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_plan_leaves_no_decrypted_export(nft_node, tmp_path):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"key": "never-stored"}}
     (tmp_path / "cluster.json").write_bytes(encrypted(json.dumps({**CLUSTER, "items": [*CLUSTER["items"], secret]})))

@@ -21,7 +21,8 @@ from support.networks.reviewed_site import Site
 PAGES = ["preview.md"]
 
 
-@pytest.mark.slow
+@pytest.mark.play
+@pytest.mark.ci
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", PAGES)
 def test_the_page_runs_as_written(name, tmp_path):
@@ -34,9 +35,10 @@ def test_the_page_runs_as_written(name, tmp_path):
         assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("guide", [["modules"], ["modules", "role", "review", "recipes"]], ids=["start", "all"])
+@pytest.mark.parametrize("guide", [pytest.param(["modules"], marks=pytest.mark.ci, id="start"),
+                                   pytest.param(["modules", "role", "review", "recipes"], id="all")])
 def test_the_guide_runs_as_written(guide, tmp_path):
     names = ["README.md", *(f"docs/guide/{name}.md" for name in guide)]
     pages = "".join((TOP / name).read_text(encoding="utf-8") for name in names)

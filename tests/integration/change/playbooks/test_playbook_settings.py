@@ -81,6 +81,7 @@ def test_only_a_slice_may_have_no_hosts(folder):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_pattern_in_group_vars_is_not_ignored_silently(folder):
     (folder / "group_vars").mkdir()
     # The first host of the play does not have the variable.

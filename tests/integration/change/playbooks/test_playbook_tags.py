@@ -109,6 +109,7 @@ def test_options_that_remove_none_of_our_tasks_work(fleet, options):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_a_tag_of_the_import_reaches_the_included_tasks(fleet):
     plays = MINE, AUDIT, {"import_playbook": "metal.nodenet.apply", "tags": "{{ tag }}"}
     assert "1 node: 1 changed" in fleet.run(site(fleet, *plays), "--tags", "network", tag="network").ok().text

@@ -33,7 +33,8 @@ def fleet(tmp_path, nft_node):
                  node_persistence=False, node_families=["ipv4"])
 
 
-@pytest.mark.parametrize("playbook", CASES)
+@pytest.mark.parametrize("playbook", [pytest.param(name, marks=pytest.mark.ci if name == "apply" else ())
+                                      for name in CASES])
 def test_the_first_task_refuses_a_wrong_value(fleet, playbook):
     variables, task = CASES[playbook]
     [name] = variables

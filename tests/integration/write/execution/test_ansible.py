@@ -200,6 +200,7 @@ def test_remote_src_reads_a_file_on_the_node(nft_node: Node, tmp_path: Path) -> 
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_the_diff_of_check_mode_starts_with_the_effects_on_connections(nft_node: Node, tmp_path: Path) -> None:
     def tasks(*pods: str) -> list[dict[str, Any]]:
         return [task(services=[service()], endpoint_slices=[endpoint_slice(*pods)], layout="1.36")]

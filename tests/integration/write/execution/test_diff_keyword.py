@@ -48,6 +48,7 @@ def test_a_registered_result_has_its_diff_in_a_run_without_the_option(fleet):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_diff_false_hides_the_diffs_of_a_role_but_not_those_of_its_report(fleet):
     roles = [{"role": "metal.nodenet.node", "diff": False}]
     variables = {"node_calico_nat": True, "nodenet_dir": str(fleet.folder / "report"),

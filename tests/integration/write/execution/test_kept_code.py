@@ -144,6 +144,7 @@ BLOCK = {"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/12"], "state_
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_an_audit_leaves_no_code_and_a_removal_deletes_it(tmp_path, host):
     site = Site(tmp_path, host)
     site.fleet.playbook("verify", ansible_become=False).failed("Drift on: node1")
@@ -165,6 +166,7 @@ def test_another_python_compiles_the_kept_archive_again(tmp_path, host):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_async_become_delegation_and_no_log_work(tmp_path, host):
     site = Site(tmp_path, host)
     trace = {"metal.nodenet.packet_trace": {"destination": "127.0.0.1", "destination_port": 80}}

@@ -116,6 +116,7 @@ def test_a_file_is_copied_on_the_controller(tmp_path: pathlib.Path) -> None:
 
 
 @pytest.mark.usefixtures("namespaces")
+@pytest.mark.ci
 def test_become_stays_in_the_namespace() -> None:
     become = ("--become", "--become-method", "su", "--become-user", "nobody")
     flags = {"ansible_become_flags": "-s /bin/sh", "ansible_remote_tmp": "/tmp", "ansible_pipelining": "true"}

@@ -86,7 +86,8 @@ def test_verify_uses_a_newer_python_or_names_what_to_install(fleet: Fleet) -> No
     assert len((healthy / "commands").read_text().splitlines()) == 1
 
 
-@pytest.mark.parametrize("version", RELEASES)
+@pytest.mark.parametrize("version", [pytest.param(version, marks=pytest.mark.ci if version == RHEL_8 else ())
+                                     for version in RELEASES])
 def test_a_change_window_uses_the_newer_python_also_for_guard_and_agent(fleet: Fleet, version: str) -> None:
     folder, state = install(fleet, "node1", version, has_newer=True), fleet.state_dir("node1")
     # Each case lets another task be the first that needs Python for a module of Ansible itself.

@@ -77,8 +77,8 @@ def fleet_with(privileges, node, folder):
 @pytest.mark.play
 @pytest.mark.parametrize(("playbook", "variables"), [
     ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "service": "default/web0"}), ("plan", {}),
-    ("apply", {}), ("prepare", {}), ("nftables_readiness", {}), ("rollback", {}), ("remove", {}),
-    ("ipvs_cleanup", {})])
+    pytest.param("apply", {}, marks=pytest.mark.ci), ("prepare", {}), ("nftables_readiness", {}), ("rollback", {}),
+    ("remove", {}), ("ipvs_cleanup", {})])
 def test_each_playbook_names_become(nft_node, folder, playbook, variables):
     run = fleet_with(AS_NOBODY, nft_node, folder).playbook(playbook, **variables)
     assert re.search(rf"this task needs .*? user {NOBODY}( has)?\. Set become: true", run.flat), run.text

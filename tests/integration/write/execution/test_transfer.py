@@ -48,6 +48,7 @@ def copies(folder: Path, host: str = "node-1") -> list[Path]:
     return sorted(cache.glob("*.json.gz"), key=lambda path: path.stat().st_mtime_ns) if cache.exists() else []
 
 
+@pytest.mark.ci
 def test_a_second_run_sends_nothing(nft_node: Node, tmp_path: Path) -> None:
     write_cluster(tmp_path)
     first = run(tmp_path, {"node-1": nft_node})

@@ -247,6 +247,7 @@ def names_in(folder: Path) -> list[str]:
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet) -> None:
     applied, units, before = fleet.state_dir("node1") / "applied", fleet.folder / "units", fleet.saves()
     variables = {"node_persistence": "false", "kube_nat_masquerade_all": True}

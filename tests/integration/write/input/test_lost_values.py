@@ -466,6 +466,7 @@ def assert_no_blanks():
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     fleet.role("node", node_calico_nat=True).ok()
     # The empty defaults of the role are no blanks, or each run would check its modules twice.
@@ -482,6 +483,7 @@ def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_plan_and_apply_judge_a_null_in_the_cluster_objects(tmp_path, nft_node):
     fleet = Fleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, node_persistence=False,
                   nodenet_commit_confirm=False, node_families=["ipv4"])

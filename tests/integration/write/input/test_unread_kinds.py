@@ -185,6 +185,7 @@ def test_readiness_names_what_it_could_not_check(nft_node, sent):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_snapshots_tell_which_kinds_were_read(kube_node, tmp_path):
     lists = {"/api/v1/services": ("v1", "Service"), "/api/v1/nodes": ("v1", "Node"), "/api/v1/pods": ("v1", "Pod"),
              "/apis/discovery.k8s.io/v1/endpointslices": ("discovery.k8s.io/v1", "EndpointSlice"),

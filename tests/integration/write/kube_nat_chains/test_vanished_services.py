@@ -150,7 +150,7 @@ def fleet(nft_node, tmp_path):
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("way", ["apply", "plan", "role", "role --check"])
+@pytest.mark.parametrize("way", ["apply", "plan", pytest.param("role", marks=pytest.mark.ci), "role --check"])
 def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):
     def run(**variables):
         name, *options = way.split()

@@ -150,6 +150,7 @@ def fleet(nft_node: Node, tmp_path: Path) -> Fleet:
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_the_role_reviews_a_fresh_node_and_refuses_losses_in_its_first_run(fleet: Fleet) -> None:
     review = fleet.role("node", "--check", "--diff").ok().flat
     for text in ("would install ipset, iptables", "KUBE-SERVICES", "cali40masq-ipam-pools"):

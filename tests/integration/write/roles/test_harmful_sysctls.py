@@ -71,6 +71,7 @@ def learn_route(node, name):
     wait_until(lambda: node.run_inside(advertise) or has_route(node, name), f"{name} has the route", 30)
 
 
+@pytest.mark.ci
 def test_a_node_keeps_its_advertised_route_also_after_a_reboot(fleet):
     node = fleet.nodes["node1"]
     for name, accepts in {UPLINK: 1, "by-hand": 2, "quiet": 1, "managed": 0}.items():
@@ -143,7 +144,8 @@ def write_cluster(fleet, configuration):
 
 
 @pytest.mark.parametrize(("configuration", "expected"), [
-    ("mode: iptables", "1"), ("mode: nftables", "0"), ("iptables:\n  localhostNodePorts: false", "0")])
+    pytest.param("mode: iptables", "1", marks=pytest.mark.ci), ("mode: nftables", "0"),
+    ("iptables:\n  localhostNodePorts: false", "0")])
 def test_a_change_window_sets_route_localnet_only_with_the_rule_that_shields_it(fleet, configuration, expected):
     node, path = fleet.nodes["node1"], write_cluster(fleet, configuration)
     fleet.playbook("apply", nodenet_cluster_file=path, nodenet_probes=[

@@ -42,6 +42,7 @@ def sysctl(one: Node, name: str) -> str:
 # ---- prerequisites ----
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     for name in (FORWARD, LOCALNET):
@@ -231,6 +232,7 @@ esac"""
 
 
 @pytest.mark.play
+@pytest.mark.ci
 def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
         fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     shims = Shims(fleet.folder / "shims")
