@@ -1,17 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A plan pins the variables of its window, the modules and their options. A refusal names what differs."""
+"""A plan pins the variables of its window, the modules and their options. A refusal names what differs.
+
+These plays have the wiring. tests/unit/plugin_utils/test_pinned_window.py has each variable and each message.
+"""
 
 from __future__ import annotations
 
 import json
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
-    VARIABLES,
-    variables_of,
-)
 from support.harness.fleet import Fleet, cluster, make_nodes
 
 PLAN = {"nodenet_plan": ".nodenet/plan.json"}
@@ -27,13 +26,6 @@ WINDOW = {"nodenet_strict": True, "nodenet_probes": [PROBE], "nodenet_probe_task
           **dict.fromkeys(REFUSALS, ["dropped"])}
 CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [MAPPING], "calico_nat_masq_pools": [POOL],
           "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"], "calico_nat_host_ips": False}
-#: Another value for each variable that must stop the run.
-CHANGED = {"nodenet_strict": False, "nodenet_serial": "100%", "nodenet_commit_confirm": False,
-           "nodenet_commit_confirm_timeout": 600, "nodenet_probes": [{**PROBE, "command": ["echo"]}],
-           "nodenet_probe_tasks": "other/tasks.yml", "nodenet_current_endpoints": True,
-           "nodenet_proposed": "cluster.json", "nodenet_proposed_deletions": "cluster.json",
-           "nodenet_proposed_base": "cluster.json", "nodenet_proposed_namespace": "store", "node_expect": [],
-           "node_probe_expectations": False, **dict.fromkeys(REFUSALS, ["rejected"])}
 
 
 def planned_fleet(folder, hosts, **variables):
@@ -62,21 +54,16 @@ def calico(tmp_path_factory):
     yield from planned_fleet(tmp_path_factory.mktemp("calico"), ["node1"], **CALICO)
 
 
-def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
-    of_apply = variables_of("apply")
-    assert {name for name in of_apply if not VARIABLES[name].harmless} == CHANGED.keys()
-    assert {name for name, variable in VARIABLES.items() if variable.pin} == CHANGED.keys()
-
-
 @pytest.mark.play
-@pytest.mark.parametrize("name", CHANGED)
-def test_a_changed_variable_stops_the_run_with_its_name(window, name):
-    is_invalid = name.startswith(("nodenet_proposed", "nodenet_current_endpoints"))
-    # Trials without a guard are invalid, whatever the plan has.
-    others = {"node_probe_expectations": False} if name == "nodenet_commit_confirm" else {}
-    run = window.playbook("apply", **PLAN, **{name: CHANGED[name]}, **others)
-    run.failed(f"2 nodes: 2 {'not reached' if is_invalid else 'refused'}")
-    assert any(f"{name}{follower}" in run.flat for follower in (" was planned", " no longer", " is set", ": "))
+@pytest.mark.parametrize(("variables", "message", "outcome"), [
+    pytest.param({"nodenet_probe_tasks": "other/tasks.yml"}, "nodenet_probe_tasks no longer", "refused",
+                 marks=pytest.mark.ci),
+    ({"nodenet_serial": "100%"}, "nodenet_serial was planned", "refused"),
+    ({"nodenet_proposed": "cluster.json"}, "nodenet_proposed is set", "not reached"),
+    ({"nodenet_current_endpoints": True}, "nodenet_current_endpoints: true needs", "not reached")],
+    ids=["of a host", "of the play", "preview", "other kind of plan"])
+def test_a_changed_variable_stops_the_run_with_its_name(window, variables, message, outcome):
+    window.playbook("apply", **PLAN, **variables).failed(message, f"2 nodes: 2 {outcome}")
     assert ":KUBE-" not in json.dumps(window.saves())
 
 
@@ -93,13 +80,6 @@ def test_harmless_variables_and_more_protection_are_accepted(window):
 
 
 @pytest.mark.play
-def test_a_changed_object_is_named(window):
-    window.write("other/cluster.json", cluster(["10.244.1.5"], services=2))
-    window.playbook("apply", **PLAN, nodenet_cluster_file="other/cluster.json").failed(
-        "The input has changed since the plan: Service default/web1 is new", "Make a new plan")
-
-
-@pytest.mark.play
 @pytest.mark.parametrize(("variables", "messages"), [
     ({"calico_nat_floating_ip_mappings": [{**MAPPING, "internal": "10.244.1.11"}],
       "calico_nat_masq_pools": [{**POOL, "masquerade": False}], "calico_nat_service_loop_block_cidrs": ["10.0.0.0/8"]},
@@ -108,20 +88,10 @@ def test_a_changed_object_is_named(window):
       "blocked range 10.96.0.0/12 was planned with drop, and is now missing"]),
     ({"calico_nat_floating_ip": False, "calico_nat_host_ips": True, "kube_nat_masquerade_all": True},
      ["floating_ip was switched off after the plan", "calico_host_ips was switched on after the plan",
-      "kube_nat_masquerade_all has changed since the plan, from not set to true"]),
-    # The module then has nothing to change, as on a node that already has the planned state.
-    ({"calico_nat_state": "absent"}, ['floating_ip: calico_nat_state has changed since the plan, from "present"'])])
+      "kube_nat_masquerade_all has changed since the plan, from not set to true"])])
 def test_a_refusal_names_what_differs(calico, variables, messages):
     calico.playbook("apply", **PLAN, **variables).failed(*messages, "1 node: 1 refused")
     assert ":KUBE-" not in json.dumps(calico.saves())
-
-
-@pytest.mark.play
-def test_an_older_plan_pins_only_changes(calico):
-    old = {key: value for key, value in calico.read(PLAN["nodenet_plan"]).items() if key != "pins"}
-    variables = {"nodenet_plan": str(calico.write("old.json", {**old, "plan_format": 4}))}
-    calico.playbook("apply", "--check", **variables, nodenet_commit_confirm=False).ok()
-    calico.playbook("apply", **variables, calico_nat_floating_ip=False).failed("floating_ip was switched off")
 
 
 @pytest.mark.play

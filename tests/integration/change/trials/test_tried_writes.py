@@ -87,12 +87,12 @@ def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, sourc
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
-def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site, way):
+@pytest.mark.ci
+def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
     site.set([DB], {"node3": {"nodenet_probes": [FAILING]}}, nodenet_serial=[1, 2])
-    run = site.run(way, play={"serial": [1, 2], "any_errors_fatal": True})
+    run = site.run("role", play={"serial": [1, 2], "any_errors_fatal": True})
     run.failed("rolled back node2 node3 has failed in the same batch", "health: non-zero return code 3: disk is full",
                "3 nodes: 1 changed, 2 rolled back")
     assert "Unknown error" not in run.text

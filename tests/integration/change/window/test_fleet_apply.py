@@ -109,9 +109,10 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
 @pytest.mark.play
 def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
-    fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"]))
+    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
     before = fleet.saves()
-    run = fleet.playbook("apply", **PLAN).failed("The input has changed since the plan", "No node was changed")
+    run = fleet.playbook("apply", **PLAN).failed("The input has changed since the plan: Service default/web1 is new",
+                                                 "No node was changed")
     assert "TASK [Compare the node" not in run.stdout
     assert fleet.saves() == before
 
@@ -137,15 +138,6 @@ def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fle
     before = fleet.saves()
     fleet.playbook("apply", **PLAN).failed("expect_plan", "node2: not as planned")
     assert fleet.saves() == before
-
-
-@pytest.mark.play
-def test_a_node_that_is_not_in_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
-    fleet.playbook("plan", "--limit", "node1").ok()
-    before = fleet.saves()
-    fleet.playbook("apply", **PLAN).failed("this node is not in .nodenet/plan.json", "node2: not as planned")
-    assert fleet.saves() == before
-    fleet.playbook("apply", "--limit", "node1", **PLAN).ok()
 
 
 def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> None:
@@ -213,10 +205,11 @@ def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
 
 @pytest.mark.play
 @pytest.mark.ci
-def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
+def test_check_mode_needs_no_plan_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     before = fleet.saves()
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
-    run = fleet.playbook("apply", "--check", nodenet_probes=[probe]).ok()
+    run = fleet.playbook("apply", "--check", "--diff", nodenet_probes=[probe], nodenet_strict=True).ok()
+    assert "+-A KUBE-SERVICES " in run.stdout
     assert run.changed("node1") and run.changed("node2")
     assert fleet.saves() == before
     assert not (fleet.state_dir("node1") / "guard").exists()

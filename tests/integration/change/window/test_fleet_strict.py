@@ -54,12 +54,6 @@ def test_a_strict_window_needs_a_plan_a_probe_and_a_guard(fleet: Fleet) -> None:
 
 
 @pytest.mark.play
-def test_a_reviewer_needs_no_plan_for_check_mode(fleet: Fleet) -> None:
-    assert "+-A KUBE-SERVICES " in fleet.playbook("apply", "--check", "--diff", "--limit", "node1").ok().stdout
-    fleet.playbook("apply", "--check", nodenet_strict="ture").failed("nodenet_strict: 'ture' is neither true nor false")
-
-
-@pytest.mark.play
 def test_a_host_that_is_no_node_stops_a_strict_window_before_any_change(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     before = fleet.saves()

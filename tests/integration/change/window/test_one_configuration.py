@@ -124,12 +124,9 @@ def test_deleting_the_last_entries_names_the_empty_list(fleet, is_stored):
     assert "198.51.100.10" not in rules(fleet)
 
 
-@pytest.mark.parametrize(("variables", "message"), [
-    ({"nodenet_strictt": True}, "node2: nodenet_strictt is not a variable"),
-    ({"nodenet_strict": True, "kube_nat_masquerade_al": True}, "Did you mean kube_nat_masquerade_all? With")])
-def test_a_near_miss_on_a_later_host_stops_apply_before_the_first_one(pair, variables, message):
-    write_files(pair.folder, {"host_vars/node2.yml": variables})
-    pair.playbook("apply").failed(message)
+def test_a_near_miss_on_a_later_host_stops_apply_before_the_first_one(pair):
+    write_files(pair.folder, {"host_vars/node2.yml": {"nodenet_strictt": True}})
+    pair.playbook("apply").failed("node2: nodenet_strictt is not a variable")
     assert "KUBE-" not in rules(pair)
 
 

@@ -1,0 +1,206 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a window refuses, by its variables and its plan. The tests of the playbook apply have the wiring."""
+
+from __future__ import annotations
+
+import json
+from types import SimpleNamespace
+
+import pytest
+from ansible.errors import AnsibleActionFail
+from ansible.template import Templar
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import (
+    BLOCKED_RANGES,
+    FLOATING_IPS,
+    POOLS,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of, stored_pins
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import write_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import (
+    NotAsPlannedError,
+    Window,
+    checked_windows,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import sha256_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import refuse_preview
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options, Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
+    VARIABLES,
+    variables_of,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
+    check_playbook_values,
+)
+from support.harness.fleet import cluster
+
+HOSTS = ["node1", "node2"]
+PROBE = {"name": "always", "command": ["true"]}
+REFUSALS = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
+WINDOW = {"nodenet_strict": True, "nodenet_probes": [PROBE], "nodenet_probe_tasks": "tasks.yml",
+          "node_expect": [{"from": "nodes", "to": "127.0.0.1:22"}], "node_probe_expectations": True,
+          **dict.fromkeys(REFUSALS, ["dropped"])}
+#: A value that protects less than ``WINDOW``, for each variable that a plan compares.
+WEAKER = {"nodenet_strict": False, "nodenet_serial": "100%", "nodenet_commit_confirm": False,
+          "nodenet_commit_confirm_timeout": 600, "nodenet_probes": [{**PROBE, "command": ["echo"]}],
+          "nodenet_probe_tasks": "other/tasks.yml", "node_expect": [], "node_probe_expectations": False,
+          **dict.fromkeys(REFUSALS, ["rejected"])}
+OF_PREVIEWS = ("nodenet_proposed", "nodenet_proposed_deletions", "nodenet_proposed_base", "nodenet_proposed_namespace")
+MODULES = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block")
+ENTRIES = {FLOATING_IPS: {"198.51.100.10": "10.244.1.10"}, POOLS: {"10.244.0.0/16": "masquerade"},
+           BLOCKED_RANGES: {"10.96.0.0/12": "drop"}}
+#: The results of the modules, each of which has something to change.
+RESULTS = {module: {"plan_sha256": "planned"} for module in MODULES}
+
+
+def play(playbook, values):
+    hosts = {host: {"inventory_hostname": host, **values} for host in HOSTS}
+    first = {**hosts["node1"], "fleet_playbook": playbook, "hostvars": SimpleNamespace(raw_get=hosts.get),
+             "groups": {"all": HOSTS}, "ansible_play_hosts_all": HOSTS}
+    return Variables(first, Templar(None, first), values)
+
+
+def settings(playbook, **values):
+    return resolve_settings(play(playbook, values), SimpleNamespace(hosts="all", vars={}))
+
+
+def modules(entries=ENTRIES, **options):
+    """Return the modules of a node without entries. ``options``: those of some modules."""
+    def options_of(module):
+        values, prefix = options.get(module, {}), "kube_nat" if module == "kube_nat_chains" else "calico_nat"
+        return Options(values, {name: f"{prefix}_{name}" for name in values})
+
+    outlook = {"before": dict.fromkeys(ENTRIES, {}), "after": entries}
+    return SimpleNamespace(IS_ROLE=False, options=options_of, outlook=lambda _results: outlook)
+
+
+@pytest.fixture
+def plan(tmp_path, monkeypatch):
+    """The path of a plan that has all protections, for four modules on two nodes."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "tasks.yml").write_text("- ansible.builtin.ping:")
+    (tmp_path / "other").mkdir()
+    (tmp_path / "other/tasks.yml").write_text("[]")
+    snapshot = tmp_path / "cluster.json"
+    snapshot.write_text(json.dumps(cluster(["10.244.1.5"])))
+    options, outlook = {module: modules().options(module) for module in MODULES}, modules().outlook(RESULTS)
+    pins = {host: pins_of(of_host, options, RESULTS, outlook) for host, of_host in settings("plan", **WINDOW).items()}
+    write_plan(str(tmp_path / "plan.json"), {
+        "snapshot": {"path": str(snapshot), "sha256": sha256_of(str(snapshot))}, "losses": {},
+        "hosts": dict.fromkeys(HOSTS, dict.fromkeys(MODULES, "planned")), "pins": stored_pins(pins)})
+    return tmp_path / "plan.json"
+
+
+def window(plan, **changed):
+    """Return the window of node1 in a real run with a plan."""
+    return checked_windows(settings("apply", **{**WINDOW, **changed}, nodenet_plan=str(plan)), False)["node1"]
+
+
+def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
+    stopping = {*WEAKER, *OF_PREVIEWS, "nodenet_current_endpoints"}
+    assert {name for name in variables_of("apply") if not VARIABLES[name].harmless} == stopping
+    assert {name for name, variable in VARIABLES.items() if variable.pin} == stopping
+
+
+@pytest.mark.parametrize("name", WEAKER)
+def test_a_weaker_variable_stops_the_run_with_its_name(plan, name):
+    # Trials without a guard are invalid, whatever the plan has, and so is a strict window without one.
+    others = {"node_probe_expectations": False, "nodenet_strict": False} if name == "nodenet_commit_confirm" else {}
+    with pytest.raises(NotAsPlannedError, match=f"node1, node2: {name} (was planned|no longer)"):
+        window(plan, **{name: WEAKER[name]}, **others)
+
+
+def test_more_protection_is_accepted(plan):
+    safer = window(plan, nodenet_serial=1, nodenet_commit_confirm_timeout=60, nodenet_refuse=["losses", "dropped"],
+                   nodenet_probes=[{"name": "more", "command": ["echo"]}, PROBE])
+    assert (safer.batches, safer.guard_timeout, len(safer.probes)) == ([1], 60, 2)
+
+
+@pytest.mark.parametrize("name", OF_PREVIEWS)
+def test_a_variable_of_a_preview_stops_the_run_with_its_name(name):
+    with pytest.raises(ValueError, match=f"^{name} is set"):
+        refuse_preview(play("apply", {name: "store"}))
+
+
+def test_current_endpoints_need_a_plan_that_was_made_with_them(plan):
+    with pytest.raises(StateError, match="nodenet_current_endpoints: true needs a plan that was made with it"):
+        window(plan, nodenet_current_endpoints=True)
+
+
+def test_a_changed_object_is_named(plan):
+    enforced, other = window(plan).plan, plan.with_name("other.json")
+    other.write_text(json.dumps(cluster(["10.244.1.5"], services=2)))
+    assert not enforced.input_problem({"path": str(plan.with_name("cluster.json"))})
+    problem = enforced.input_problem({"path": str(other)})
+    assert problem.startswith("The input has changed since the plan: Service default/web1 is new.")
+    assert "Make a new plan" in problem
+    other.write_text(json.dumps(cluster(["10.244.1.5", "10.244.2.6"])))
+    assert enforced.input_problem({"path": str(other)}).startswith("The input has changed since the plan. ")
+
+
+@pytest.mark.parametrize(("module", "entries", "message"), [
+    ("floating_ip", {FLOATING_IPS: {"198.51.100.10": "10.244.1.11"}},
+     "floating IP 198.51.100.10 was planned for 10.244.1.10, and is now for 10.244.1.11"),
+    ("calico_masq", {POOLS: {"10.244.0.0/16": ""}},
+     "pool 10.244.0.0/16 was planned with masquerading, and is now without masquerading"),
+    ("service_loop_block", {BLOCKED_RANGES: {"10.0.0.0/8": "drop"}},
+     "blocked range 10.96.0.0/12 was planned with drop, and is now missing")])
+def test_a_changed_entry_is_named(plan, module, entries, message):
+    results = {**RESULTS, module: {"plan_sha256": "other"}}
+    assert window(plan).node_problem("node1", results, modules({**ENTRIES, **entries})).startswith(message)
+
+
+def test_a_module_that_was_switched_on_or_off_is_named(plan):
+    results = {**{name: RESULTS[name] for name in MODULES if name != "floating_ip"}, "calico_host_ips": {}}
+    assert window(plan).node_problem("node1", results, modules()) == (
+        "floating_ip was switched off after the plan; calico_host_ips was switched on after the plan")
+
+
+@pytest.mark.parametrize(("module", "sha256", "options", "problem"), [
+    ("kube_nat_chains", "planned", {}, ""),
+    ("kube_nat_chains", "other", {"masquerade_all": True},
+     "kube_nat_chains: kube_nat_masquerade_all has changed since the plan, from not set to true"),
+    ("kube_nat_chains", "other", {}, "kube_nat_chains: expect_plan: the node or the input has changed since the plan"),
+    # A module has nothing to change if the node has the planned state, but also if an option has dropped the change.
+    ("floating_ip", "", {}, ""),
+    ("floating_ip", "", {"state": "absent"},
+     'floating_ip: calico_nat_state has changed since the plan, from "present" to "absent"')])
+def test_other_changes_than_planned_are_named_by_their_cause(plan, module, sha256, options, problem):
+    results = {**RESULTS, module: {"plan_sha256": sha256}}
+    assert window(plan).node_problem("node1", results, modules(**{module: options})) == problem
+
+
+def test_a_host_that_the_plan_lacks_is_refused(plan):
+    assert window(plan).node_problem("node3", RESULTS, modules()).startswith(f"this node is not in {plan}")
+
+
+def test_an_older_plan_pins_only_changes(plan):
+    old = {key: value for key, value in json.loads(plan.read_text()).items() if key != "pins"}
+    plan.write_text(json.dumps({**old, "plan_format": 4}))
+    unguarded = window(plan, nodenet_commit_confirm=False, node_probe_expectations=False, nodenet_strict=False)
+    assert not unguarded.node_problem("node1", {**RESULTS, "calico_host_ips": {}}, modules())
+    results = {name: RESULTS[name] for name in MODULES if name != "floating_ip"}
+    assert unguarded.node_problem("node1", results, modules()) == "floating_ip was switched off after the plan"
+
+
+def test_a_strict_window_needs_no_plan_in_check_mode():
+    by_host = settings("apply", nodenet_strict=True, nodenet_probes=[PROBE])
+    assert list(checked_windows(by_host, check_mode=True)) == HOSTS
+    with pytest.raises(ValueError, match="nodenet_strict: true needs a reviewed plan"):
+        checked_windows(by_host, check_mode=False)
+
+
+def test_a_misspelled_value_does_not_switch_strictness_off():
+    with pytest.raises(AnsibleActionFail, match="nodenet_strict: 'ture' is neither true nor false"):
+        check_playbook_values(play("apply", {"nodenet_strict": "ture"}))
+
+
+@pytest.mark.parametrize(("is_strict", "is_node", "is_refused"), [
+    (True, False, True), (True, True, False), (True, None, False), (False, False, False)])
+def test_a_strict_window_refuses_a_host_that_is_no_node(is_strict, is_node, is_refused):
+    unpinned = Window(settings("apply", nodenet_strict=is_strict)["node1"])
+    problem = unpinned.node_problem("node1", {"kube_nat_chains": {"is_node": is_node}}, modules())
+    assert problem.startswith("nodenet_strict: this host is not a Node of the cluster") if is_refused else not problem
