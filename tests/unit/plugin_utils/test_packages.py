@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import PrepareOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import XT_COMMENT, PrepareOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.packages import PACKAGES, package_names
 
 
@@ -16,3 +16,9 @@ def test_each_distribution_has_a_package_for_each_command(release):
     facts = {"ansible_os_family": family, "ansible_distribution_major_version": major or "99", "ansible_kernel": "6.12"}
     commands = PrepareOptions(iptables=True, nftables=True).commands()
     assert len(package_names(facts, commands, [])) == len(commands) == 5
+
+
+def test_the_error_for_an_unknown_distribution_names_all_that_is_missing():
+    facts = {"ansible_os_family": "Alpine", "ansible_distribution": "Alpine", "ansible_kernel": "6.12"}
+    with pytest.raises(ValueError, match=r"Alpine \(family Alpine\) contain ipset, xt_comment.ko. Set their names in"):
+        package_names(facts, ["ipset", XT_COMMENT], [])

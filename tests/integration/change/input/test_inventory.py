@@ -1,11 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The inventory plugin ``cluster``: hosts, groups and variables from a file and from an API server."""
+"""The inventory plugin ``cluster``: hosts, groups and variables from a file and from an API server.
+
+Most tests call the plugin directly. They are in this file because ``versions.sh`` runs it on the oldest ansible-core.
+"""
 
 from __future__ import annotations
 
 import json
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,13 +17,17 @@ from typing import Any
 
 import pytest
 import yaml
+from ansible.errors import AnsibleError
+from ansible.inventory.data import InventoryData
+from ansible.parsing.dataloader import DataLoader
+from ansible.plugins.loader import inventory_loader
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.inventory import cluster
 from support.fakes.cluster_api import TOKEN, ClusterApi, tls_api_server
 from support.harness.ansible_cli import run_ansible
 from support.harness.node import node
 from support.harness.playbooks import PlaybookRun
 from support.samples.builders import endpoint_slice, kubernetes_node, service
-
-pytestmark = pytest.mark.play
 
 NODES = [
     kubernetes_node("node-1", {"node-role.kubernetes.io/control-plane": "", "topology.kubernetes.io/zone": "eu-1a"},
@@ -56,13 +64,34 @@ class Source:
         inventory: dict[str, Any] = _plain(json.loads(run.ok().stdout))
         return inventory
 
-    def refused(self, message: str, **options: Any) -> None:
+    def run_refused(self, message: str, **options: Any) -> None:
         """Fail the test unless the inventory is empty and a warning has this message."""
         run = self.run(**options)
         # ansible-core 2.18 breaks the lines of a warning, also inside a word.
         assert "".join(message.split()) in "".join(run.text.split()), run.text
         assert "Traceback" not in run.text
         assert json.loads(run.stdout)["_meta"]["hostvars"] == {}
+
+    def parse(self, inventory: InventoryData | None = None, file: str = "test.nodenet.yml",
+              **options: Any) -> InventoryData:
+        """Write the source file and call the plugin."""
+        (self.folder / file).write_text(yaml.safe_dump({"plugin": "metal.nodenet.cluster", **options}))
+        plugin, inventory = cluster.InventoryModule(), inventory or InventoryData()
+        # Ansible's loader would replace the importer of collections in this process.
+        inventory_loader._load_config_defs(plugin.NAME, cluster, cluster.__file__)
+        inventory_loader._update_object(obj=plugin, name=plugin.NAME, path=cluster.__file__,
+                                        redirected_names=[plugin.NAME])
+        assert plugin.verify_file(str(self.folder / file))
+        plugin.parse(inventory, DataLoader(), str(self.folder / file))
+        inventory.reconcile_inventory()
+        return inventory
+
+    def refused(self, message: str, **options: Any) -> None:
+        """Fail the test unless the plugin raises an error with this message, and leaves no host."""
+        inventory = InventoryData()
+        with pytest.raises(AnsibleError, match=re.escape(message)):
+            self.parse(inventory, **options)
+        assert inventory.hosts == {}
 
 
 def _plain(value: Any) -> Any:
@@ -75,6 +104,19 @@ def _plain(value: Any) -> Any:
 
 def groups(inventory: dict[str, Any]) -> dict[str, list[str]]:
     return {name: group["hosts"] for name, group in inventory.items() if "hosts" in group}
+
+
+def members(inventory: InventoryData) -> dict[str, list[str]]:
+    return {name: hosts for name, hosts in inventory.get_groups_dict().items() if hosts and name != "all"}
+
+
+@pytest.fixture(autouse=True)
+def warnings(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
+    """The warnings of a direct call. A test must remove those that it expects."""
+    shown: list[str] = []
+    monkeypatch.setattr(Display(), "warning", lambda msg, **_options: shown.append(msg))
+    yield shown
+    assert shown == []
 
 
 @pytest.fixture
@@ -96,6 +138,7 @@ def server(source: Source) -> Iterator[ClusterApi]:
         yield one
 
 
+@pytest.mark.play
 def test_nodes_of_a_file_become_hosts(source: Source) -> None:
     inventory = source.read(cluster="cluster.yml")
     assert groups(inventory) == GROUPS
@@ -108,35 +151,36 @@ def test_nodes_of_a_file_become_hosts(source: Source) -> None:
             "addresses": [{"type": "InternalIP", "address": "2001:db8::12"}], "conditions": {"Ready": "False"}}}
 
 
+@pytest.mark.slow
 def test_nodes_of_the_api_become_hosts(source: Source, server: ClusterApi) -> None:
-    inventory = source.read(kubeconfig="kubeconfig", context="test")
-    assert groups(inventory) == GROUPS
+    inventory = source.parse(kubeconfig="kubeconfig", context="test")
+    assert members(inventory) == GROUPS
     assert {path for path, _query in server.requests} == {"/api/v1/nodes"}
-    assert inventory["_meta"]["hostvars"]["node-1"]["nodenet_inventory_cluster"] == {
+    assert inventory.groups["nodes"].vars["nodenet_inventory_cluster"] == {
         "api": {"kubeconfig": str(source.folder / "kubeconfig"), "context": "test"}}
 
 
 def test_variables_and_groups_can_be_composed(source: Source) -> None:
-    inventory = source.read(
+    inventory = source.parse(
         cluster="cluster.yml", strict=True, compose={"ansible_port": "2200 + (nodenet_node.name[-1] | int)"},
         groups={"old": "nodenet_node.kubelet_version is version('v1.36', '<')"},
         keyed_groups=[{"key": "nodenet_node.labels['topology.kubernetes.io/zone']", "prefix": "az"},
                       {"key": "nodenet_node.labels['example.com/rack'] | default('none')", "prefix": "rack"}])
-    assert inventory["_meta"]["hostvars"]["node-2"]["ansible_port"] == 2202
+    assert inventory.hosts["node-2"].vars["ansible_port"] == 2202
     # The label with a template is only text.
-    assert groups(inventory) == {**GROUPS, "old": ["node-2"], "az_eu_1a": ["node-1"], "az_eu_1b": ["node-2"],
-                                 "rack_none": ["node-1"], "rack____7___6___": ["node-2"]}
+    assert members(inventory) == {**GROUPS, "old": ["node-2"], "az_eu_1a": ["node-1"], "az_eu_1b": ["node-2"],
+                                  "rack_none": ["node-1"], "rack____7___6___": ["node-2"]}
 
 
 def test_compose_keeps_values_that_are_no_expressions(source: Source) -> None:
     values = {"ansible_become": False, "ansible_port": 2222, "nodenet_ignore": ["no-endpoints"]}
-    assert values.items() <= source.read(cluster="cluster.yml", compose=values)["_meta"]["hostvars"]["node-1"].items()
+    assert values.items() <= source.parse(cluster="cluster.yml", compose=values).hosts["node-1"].vars.items()
 
 
 def test_strict_decides_about_invalid_expressions(source: Source) -> None:
     options = {"cluster": "cluster.yml", "compose": {"rack": "nodenet_node.labels['example.com/rack']"}}
-    hosts = source.read(**options)["_meta"]["hostvars"]
-    assert [name for name in hosts if "rack" in hosts[name]] == ["node-2"]
+    hosts = source.parse(**options).hosts
+    assert [name for name in hosts if "rack" in hosts[name].vars] == ["node-2"]
     # No host remains, also none for which the expression is valid.
     source.write_cluster([NODES[1], {**NODES[0], "metadata": {"name": "node-3"}}])
     source.refused("Could not set rack for host node-3", **options, strict=True)
@@ -145,16 +189,17 @@ def test_strict_decides_about_invalid_expressions(source: Source) -> None:
 def test_expressions_keep_their_types_and_texts_stay_texts(source: Source) -> None:
     compose = {"zero": "1 - 1", "nothing": "none", "ready": "nodenet_node.conditions.Ready", "list": "'[1]'",
                "rack": "nodenet_node.labels['example.com/rack'] | upper", "names": "[nodenet_node.name] | map('upper')"}
-    inventory = source.read(cluster="cluster.yml", compose={**compose, "unknown": "nodenet_node.unknown"},
-                            groups={"nonzero": "zero | bool"},
-                            keyed_groups=[{"key": "nodenet_node.conditions.Ready", "prefix": "ready"}])
-    variables = inventory["_meta"]["hostvars"]["node-2"]
+    inventory = source.parse(cluster="cluster.yml", compose={**compose, "unknown": "nodenet_node.unknown"},
+                             groups={"nonzero": "zero | bool"},
+                             keyed_groups=[{"key": "nodenet_node.conditions.Ready", "prefix": "ready"}])
+    variables = inventory.hosts["node-2"].vars
     assert {name: variables[name] for name in compose} == {
         "zero": 0, "nothing": None, "ready": "False", "list": "[1]", "rack": "{{ 7 * 6 }}", "names": ["NODE-2"]}
     assert "unknown" not in variables
-    assert groups(inventory) == {**GROUPS, "ready_True": ["node-1"], "ready_False": ["node-2"]}
+    assert members(inventory) == {**GROUPS, "ready_True": ["node-1"], "ready_False": ["node-2"]}
 
 
+@pytest.mark.play
 def test_the_cache_replaces_requests(source: Source, server: ClusterApi) -> None:
     options = {"kubeconfig": "kubeconfig", "cache": True, "cache_plugin": "ansible.builtin.jsonfile",
                "cache_connection": str(source.folder / "cache")}
@@ -170,19 +215,24 @@ def test_the_cache_replaces_requests(source: Source, server: ClusterApi) -> None
     assert len(server.requests) == 3, "another context is another cluster"
 
 
-def test_a_node_without_address_keeps_its_name(source: Source) -> None:
+def test_a_node_without_address_keeps_its_name(source: Source, warnings: list[str]) -> None:
     source.write_cluster([*NODES, kubernetes_node("node-3")])
-    run = source.run(cluster="cluster.yml")
-    assert "[WARNING]: node-3: no valid InternalIP, so ansible_host is not set" in run.flat
-    assert "ansible_host" not in json.loads(run.stdout)["_meta"]["hostvars"]["node-3"]
+    assert "ansible_host" not in source.parse(cluster="cluster.yml").hosts["node-3"].vars
+    assert warnings.pop().startswith("node-3: no valid InternalIP, so ansible_host is not set")
 
 
 def test_nodes_of_a_second_cluster_are_refused(source: Source) -> None:
     (source.folder / "other.yml").write_text((source.folder / "cluster.yml").read_text().replace("node-", "other-"))
-    source.run(file="other.nodenet.yml", cluster="other.yml").ok()
-    run = source.run("-i", str(source.folder / "other.nodenet.yml"), cluster="cluster.yml")
-    assert "the inventory already has the nodes of another cluster" in run.flat
-    assert groups(json.loads(run.stdout)) == GROUPS
+    inventory = source.parse(cluster="cluster.yml")
+    with pytest.raises(AnsibleError, match="the inventory already has the nodes of another cluster"):
+        source.parse(inventory, file="other.nodenet.yml", cluster="other.yml")
+    assert members(inventory) == GROUPS
+
+
+def test_a_source_file_needs_the_suffix_of_the_plugin(tmp_path: Path) -> None:
+    for name, is_source in (("test.yml", False), ("test.nodenet.yml", True), ("test.nodenet.yaml", True)):
+        (tmp_path / name).write_text("plugin: metal.nodenet.cluster")
+        assert cluster.InventoryModule().verify_file(str(tmp_path / name)) == is_source
 
 
 @pytest.mark.parametrize(("options", "message"), [
@@ -191,7 +241,6 @@ def test_nodes_of_a_second_cluster_are_refused(source: Source) -> None:
     ({"cluster": "cluster.yml", "context": "test"}, "cluster cannot be used together with kubeconfig and context"),
     ({"cluster": "cluster.yml", "contxt": "test"}, "contxt is not an option of the inventory plugin"),
     ({"cluster": "test.nodenet.yml"}, "is not a List of Kubernetes objects"),
-    ({"cluster": "cluster.yml", "file": "test.yml"}, "could not be verified by inventory plugin"),
 ])
 def test_invalid_sources_are_refused(source: Source, options: dict[str, Any], message: str) -> None:
     source.refused(message, **options)
@@ -208,6 +257,7 @@ def test_invalid_nodes_are_refused(source: Source, items: list[Any], message: st
     source.refused(message, cluster="cluster.yml")
 
 
+@pytest.mark.slow
 def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ClusterApi) -> None:
     check = f"Check the access with: kubectl --kubeconfig={source.folder}/kubeconfig"
     server.faults["/api/v1/nodes"] = [403]
@@ -218,10 +268,11 @@ def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ClusterA
     source.refused(f"{server.host} contains no Node", kubeconfig="kubeconfig")
 
 
+@pytest.mark.play
 def test_an_unreachable_api_is_reported(source: Source, server: ClusterApi) -> None:
     text = (source.folder / "kubeconfig").read_text()
     (source.folder / "kubeconfig").write_text(text.replace(server.host, "http://127.0.0.1:1"))
-    source.refused("cannot connect to the server", kubeconfig="kubeconfig")
+    source.run_refused("cannot connect to the server", kubeconfig="kubeconfig")
 
 
 # --- playbooks ---
@@ -233,6 +284,7 @@ def run_verify(source: Source, *arguments: str) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
+@pytest.mark.play
 @pytest.mark.ci
 def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) -> None:
     web = service()
@@ -252,6 +304,7 @@ def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) ->
     run_verify(source, "-e", "nodenet_cluster_file=other.yml").failed("other.yml was not found on the controller")
 
 
+@pytest.mark.play
 def test_playbooks_fail_if_the_inventory_cannot_be_read(source: Source) -> None:
-    source.refused("does not exist", cluster="nothing.yml")
+    source.run_refused("does not exist", cluster="nothing.yml")
     run_verify(source).failed("nothing.yml does not exist", "The inventory has no hosts")

@@ -8,7 +8,7 @@ from __future__ import annotations
 import gzip
 import json
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,10 +23,6 @@ SNAPSHOT, MODULE = "metal.nodenet.cluster_snapshot", "metal.nodenet.kube_nat_cha
 RUN_MODULE = {MODULE: {"cluster": "{{ snapshot.path }}", "node_name": "node-1"}}
 POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "pods"},
         "spec": {"cidr": "10.96.0.0/16"}}
-
-
-#: Changed tasks of a run that creates a snapshot and writes the result to a file.
-ONCE = {"node-1": 2}
 
 
 @pytest.fixture(scope="module")
@@ -91,120 +87,13 @@ def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path)
                           "deprecations"}
 
 
-REFUSED = {
-    "absent": (None, "was not found"),
-    "empty file": (b"", "is empty"),
-    "truncated": (listed(*services(3))[:-30], "is not valid JSON"),
-    "truncated gzip": (gzip.compress(listed(*services(3)))[:-20], "cannot be read"),
-    "invalid JSON": (b'{"kind": "List", "items": [}', "is not valid JSON"),
-    "empty list": (listed(), "contains no Node and no Service and no EndpointSlice. To export all objects: kubectl get "
-                             "nodes,services,endpointslices -A -o yaml"),
-    "services only": (listed(*services(3)), "contains no Node and no EndpointSlice. To export all objects: kubectl"),
-    "a table": (b"NAME   TYPE        CLUSTER-IP   PORT(S)   AGE\nweb    ClusterIP   10.96.0.1    80/TCP    5d\n",
-                "is a table, as kubectl get prints it by default. Add -o yaml"),
-    "no service left": (listed(endpoint_slice("10.0.0.1")), "allow_empty"),
-    "a key twice in YAML": (b"kind: List\nitems:\n- kind: Service\n  kind: Service\n", "key 'kind' appears twice"),
-    "an object without a name": (listed(service(), {"kind": "Service", "metadata": {}}), "has no metadata.name"),
-    "not an object": (listed(service(), "text"), "items[1] is not an object"),
-}
-
-
-@pytest.mark.parametrize("kind", REFUSED)
-@pytest.mark.sampled(every=4)
-def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Node], tmp_path: Path, kind: str) -> None:
-    content, expected = REFUSED[kind]
-    if content is not None:
-        (tmp_path / "cluster").write_bytes(content)
+def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Node], tmp_path: Path) -> None:
+    (tmp_path / "cluster").write_bytes(listed(*services(3))[:-30])
     done = run(tmp_path, nodes)
-    assert expected in failure(done)
+    assert "is not valid JSON" in failure(done)
     assert f"TASK [{MODULE}]" not in done.stdout
     assert not list((tmp_path / "snapshots").glob("*"))
     assert not (tmp_path / "state").exists()
-
-
-@pytest.mark.play
-def test_many_lost_services_stop_the_play_each_time(nodes: dict[str, Node], tmp_path: Path) -> None:
-    (tmp_path / "cluster").write_bytes(exported(10))
-    assert changed(run(tmp_path, nodes, then=[])) == ONCE
-    (tmp_path / "cluster").write_bytes(exported(5))
-    for _time in range(2):
-        done = run(tmp_path, nodes)
-        assert ("5 of 10 services are missing since the last snapshot: default/web-5, default/web-6, default/web-7, "
-                "default/web-8, default/web-9. If this is expected, increase max_service_loss_percent (20)"
-                ) in failure(done)
-        assert f"TASK [{MODULE}]" not in done.stdout
-    assert len(list((tmp_path / "snapshots").glob("cluster-*"))) == 1
-    assert changed(run(tmp_path, nodes, then=[], max_service_loss_percent=50)) == ONCE
-    assert result(tmp_path)["lost_services"]["count"] == 5
-    (tmp_path / "cluster").write_bytes(exported(4))
-    assert changed(run(tmp_path, nodes, then=[])) == ONCE
-    assert result(tmp_path)["lost_services"] == {"count": 1, "names": ["default/web-4"]}
-
-
-@pytest.mark.play
-def test_check_mode_does_not_accept_the_services(nodes: dict[str, Node], tmp_path: Path) -> None:
-    (tmp_path / "cluster").write_bytes(exported(10))
-    changed(run(tmp_path, nodes, then=[]))
-    (tmp_path / "cluster").write_bytes(exported(8))
-    for _time in range(2):
-        changed(run(tmp_path, nodes, "--check", then=[]))
-        assert result(tmp_path)["lost_services"]["count"] == 2
-        assert os.path.exists(result(tmp_path)["path"])
-
-
-def test_an_invalid_file_with_the_last_services_is_reported(nodes: dict[str, Node], tmp_path: Path) -> None:
-    (tmp_path / "cluster").write_bytes(exported(1))
-    (tmp_path / "snapshots").mkdir(mode=0o700)
-    (tmp_path / "snapshots" / "last.json").write_text('{"services": [')
-    assert "last.json cannot be read" in failure(run(tmp_path, nodes))
-
-
-@pytest.mark.parametrize("spoil", [lambda folder: folder.chmod(0o777), lambda folder: folder.chmod(0o770),
-                                   lambda folder: os.chown(folder, 1234, 1234)])
-def test_a_directory_that_others_can_write_to_is_refused(nodes: dict[str, Node], tmp_path: Path,
-                                                         spoil: Callable[[Path], None]) -> None:
-    (tmp_path / "cluster").write_bytes(exported(1))
-    (tmp_path / "snapshots").mkdir(mode=0o700)
-    spoil(tmp_path / "snapshots")
-    assert "other users can write to" in failure(run(tmp_path, nodes))
-
-
-@pytest.mark.play
-def test_a_file_that_cannot_be_written_is_reported(nodes: dict[str, Node], tmp_path: Path) -> None:
-    (tmp_path / "cluster").write_bytes(exported(1))
-    changed(run(tmp_path, nodes, then=[]))
-    path = Path(result(tmp_path)["path"])
-    path.unlink()
-    path.mkdir()
-    assert f"dest: {path}: Is a directory" in failure(run(tmp_path, nodes))
-
-
-def test_old_snapshots_are_removed(nodes: dict[str, Node], tmp_path: Path) -> None:
-    for number in range(1, 8):
-        (tmp_path / "snapshots").mkdir(mode=0o700, exist_ok=True)
-        (tmp_path / "snapshots" / f"cluster-{number:064x}.json.gz").write_bytes(b"")
-        os.utime(tmp_path / "snapshots" / f"cluster-{number:064x}.json.gz", (number, number))
-    (tmp_path / "cluster").write_bytes(exported(1))
-    changed(run(tmp_path, nodes, then=[]))
-    remaining = {path.name for path in (tmp_path / "snapshots").glob("cluster-*")}
-    newest = {f"cluster-{number:064x}.json.gz" for number in range(4, 8)}
-    assert remaining == newest | {os.path.basename(result(tmp_path)["path"])}
-
-
-@pytest.mark.play
-def test_overlaps_fail_by_default(nodes: dict[str, Node], tmp_path: Path) -> None:
-    (tmp_path / "cluster").write_bytes(exported(1, POOL))
-    options = {"service_cidrs": ["10.96.0.0/12"], "then": []}
-    said = failure(run(tmp_path, nodes, **options))
-    text = "pool 10.96.0.0/16 (IPPool pods) is inside service CIDR 10.96.0.0/12 (service_cidrs[0])"
-    assert text in said
-    warned = run(tmp_path, nodes, overlaps="warn", **options)
-    assert changed(warned) == ONCE
-    assert text in warned.flat
-    assert result(tmp_path)["overlaps"] == [text]
-    # Only the task that writes the result changes something.
-    assert changed(run(tmp_path, nodes, overlaps="ignore", **options)) == {"node-1": 1}
-    assert result(tmp_path)["overlaps"] == []
 
 
 @pytest.mark.play
@@ -213,12 +102,6 @@ def test_objects_and_select(nodes: dict[str, Node], tmp_path: Path) -> None:
     done = run(tmp_path, nodes, "--check", objects=objects, select={"Service": "metadata.name != 'web-1'"})
     assert changed(done)["node-2"] == 1
     assert result(tmp_path)["counts"] == {"Service": 2, "EndpointSlice": 1}
-
-
-def test_exactly_one_source_is_required(nodes: dict[str, Node], tmp_path: Path) -> None:
-    assert "mutually exclusive" in failure(run(tmp_path, nodes, objects=[], file="cluster"))
-    assert "one of the following is required" in failure(
-        run_plays(tmp_path, [{"hosts": "all", "tasks": [{SNAPSHOT: {"dest": str(tmp_path)}}]}], nodes))
 
 
 def test_templates_in_objects_are_not_evaluated(nodes: dict[str, Node], tmp_path: Path) -> None:

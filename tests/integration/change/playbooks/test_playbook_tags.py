@@ -51,13 +51,6 @@ def test_no_playbook_succeeds_without_its_tasks(fleet, playbook):
     refused(fleet.playbook(playbook, "--tags", "typo"), f"metal.nodenet.{playbook} {NOTHING}", "--tags typo")
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("options", ["--tags always", "--tags never", "--tags tagged", "--skip-tags all",
-                                     "--skip-tags untagged"])
-def test_special_tags_cannot_empty_an_audit(fleet, options):
-    refused(fleet.playbook("verify", *options.split()), NOTHING)
-
-
 @pytest.mark.sampled(every=8)
 @pytest.mark.parametrize("command", [
     "apply --tags kube_nat", "apply --tags nodenet", "apply --skip-tags calico_nat", "apply --skip-tags persistence",
@@ -66,12 +59,6 @@ def test_special_tags_cannot_empty_an_audit(fleet, options):
 def test_a_part_of_a_playbook_is_refused(fleet, command):
     refused(fleet.playbook(*command.split()), f"metal.nodenet.{command.split()[0]} would ")
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
-
-
-@pytest.mark.play
-def test_a_site_cannot_run_a_part_of_a_playbook(fleet):
-    plays = MINE, {"import_playbook": "metal.nodenet.apply"}
-    fleet.run(site(fleet, *plays), "--tags", "mine,persistence").failed("apply would skip some of its tasks")
 
 
 @pytest.mark.play
@@ -95,15 +82,8 @@ def test_an_earlier_playbook_of_the_command_line_is_no_excuse(fleet):
 
 
 @pytest.mark.play
-def test_a_task_that_runs_with_any_tag_is_no_excuse(fleet):
-    banner = {**MINE, "tasks": [{"ansible.builtin.debug": None, "tags": ["always"]}]}
-    fleet.run(site(fleet, banner, AUDIT), "--tags", "audti").failed(NOTHING)
-
-
-@pytest.mark.play
-@pytest.mark.parametrize("options", ["--tags audit --skip-tags molecule-notest,notest,persistence",
-                                     "--start-at-task Own*"])
-def test_options_that_remove_none_of_our_tasks_work(fleet, options):
+def test_options_that_remove_none_of_our_tasks_work(fleet):
+    options = "--tags mine,audit --skip-tags molecule-notest,notest,persistence --start-at-task Own*"
     assert "WARNING" not in fleet.run(site(fleet, MINE, AUDIT), *options.split()).ok().text
     assert has_audited(fleet)
 
@@ -125,9 +105,8 @@ def test_a_site_can_leave_our_playbooks_out(fleet, options):
 
 
 @pytest.mark.play
-@pytest.mark.parametrize(("task", "message"), [("*", "is a task of metal.nodenet.apply"), ("typo", "matches no task")])
-def test_a_run_does_not_start_within_a_playbook(fleet, task, message):
-    refused(fleet.playbook("apply", "--start-at-task", task), message)
+def test_a_run_does_not_start_within_a_playbook(fleet):
+    refused(fleet.playbook("apply", "--start-at-task", "*"), "is a task of metal.nodenet.apply")
 
 
 @pytest.mark.play

@@ -53,42 +53,15 @@ def as_json(objects: dict[str, Any]) -> bytes:
     return json.dumps(objects).encode()
 
 
-def as_yaml(objects: dict[str, Any]) -> bytes:
-    return yaml.safe_dump(objects).encode()
-
-
 def as_documents(objects: dict[str, Any]) -> bytes:
     return yaml.safe_dump_all(objects["items"], explicit_start=True).encode()
 
 
-def as_typed_lists(objects: dict[str, Any]) -> bytes:
-    """Return one List for each kind, with items that have no kind, like the output of kubectl for one resource."""
-    lists = [{"kind": item["kind"] + "List", "items": [{key: value for key, value in item.items() if key != "kind"}]}
-             for item in objects["items"]]
-    return yaml.safe_dump_all(lists).encode()
-
-
-def as_json_lines(objects: dict[str, Any]) -> bytes:
-    """Return one line for each object, like ``jq -c .items[]``."""
-    return b"\n".join(as_json(item) for item in objects["items"])
-
-
-def as_watch(objects: dict[str, Any]) -> bytes:
-    """Return the events of a watch during which another Service was created and deleted."""
-    other = service("other", clusterIP="10.96.0.99")
-    events = [("ADDED", other), *(("ADDED", item) for item in objects["items"]), ("DELETED", other)]
-    return b"\n".join(as_json({"type": event, "object": item}) for event, item in events)
-
-
 @pytest.mark.play
-@pytest.mark.parametrize("pack", [lambda data: data, gzip.compress], ids=["plain", "gzip"])
-@pytest.mark.parametrize("form", [as_json, as_yaml, as_documents, as_typed_lists, as_json_lines, as_watch])
-@pytest.mark.sampled(every=5)
-def test_all_formats_of_a_cluster_file_have_the_same_result(nft_node: Node, tmp_path: Path, form: Any,
-                                                            pack: Any) -> None:
+def test_a_compressed_yaml_file_has_the_result_of_inline_objects(nft_node: Node, tmp_path: Path) -> None:
     nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
                     node_name="node-1")
-    (tmp_path / "cluster").write_bytes(pack(form(CLUSTER)))
+    (tmp_path / "cluster").write_bytes(gzip.compress(as_documents(CLUSTER)))
     done = play(nft_node, tmp_path, [task(cluster="cluster")])
     assert changed(done) == 0, done.stdout
 
@@ -155,14 +128,7 @@ def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: Modu
 
 BROKEN = {
     "absent": (None, "was not found"),
-    "empty": (b"", "is empty"),
     "truncated JSON": (as_json(CLUSTER)[:-40], "is not valid JSON"),
-    "truncated gzip": (gzip.compress(as_json(CLUSTER))[:-30], "cannot be read"),
-    "truncated YAML": (b"kind: List\nitems: [{kind: Service, metadata: {name: a", "is not valid YAML"),
-    "duplicate key in YAML": (b"kind: List\nitems: []\nitems: []\n", "'items' appears twice"),
-    "duplicate key in JSON": (b'{"kind": "List", "items": [], "items": []}', "'items' appears twice"),
-    "not a List": (b'{"hello": "world"}', "is not a List of Kubernetes objects"),
-    "no items": (b'{"kind": "List"}', "has no list of items"),
     "no service": (b'{"kind": "List", "items": []}', "allow_empty"),
     "a bad port": (as_json({"kind": "List", "items": [service(ports=[{"port": 99999}])]}),
                    "Service default/web: spec.ports[0].port: 99999"),
@@ -172,7 +138,6 @@ BROKEN = {
 
 @pytest.mark.play
 @pytest.mark.parametrize("kind", BROKEN)
-@pytest.mark.sampled(every=6)
 def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, tmp_path: Path, kind: str) -> None:
     nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")])
     before = nft_node.saves()

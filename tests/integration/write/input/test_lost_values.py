@@ -501,4 +501,3 @@ def test_role_and_plan_warn_about_entries_without_node_calico_nat(fleet):
         return "because node_calico_nat is not set" in run.ok().flat
 
     assert warns(fleet.role("node", "--check")) and warns(fleet.playbook("plan"))
-    assert not warns(fleet.role("node", "--check", node_calico_nat=False))

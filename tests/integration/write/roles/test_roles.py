@@ -16,7 +16,14 @@ from typing import Any
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
+from ansible.template import Templar
+from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains, prepare_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
+    Variables,
+    role_variables,
+    task_options,
+)
 from support.fakes.shims import Shims
 from support.harness.fleet import TOP, Fleet
 from support.harness.node import Node
@@ -63,31 +70,29 @@ def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
         assert "bridge" not in kept
 
 
-@pytest.mark.play
-def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(fleet: Fleet) -> None:
-    one = fleet.nodes["node-1"]
-    one.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
-    assert not fleet.role("prerequisites", **DISABLED, prerequisites_nodeport_addresses=["192.0.2.0/24"]).ok().changed()
-    assert sysctl(one, LOCALNET) == "0"
-    assert fleet.role("prerequisites", **DISABLED, prerequisites_nodeport_addresses=["192.0.2.0/24"],
-                      prerequisites_route_localnet="always").ok().changed()
-    assert sysctl(one, LOCALNET) == "1"
+def prepares(one: Node, folder: Path, **own: Any) -> bool:
+    """Run the module of the role prerequisites with these variables, and return whether it has changed the node."""
+    values = {**yaml.safe_load((TOP / "roles/prerequisites/defaults/main.yml").read_text()), **DISABLED, **own,
+              "prerequisites_sysctl_file": str(folder / "sysctl.conf"),
+              "prerequisites_modules_file": str(folder / "modules.conf")}
+    arguments = prepare_arguments({}, Variables(values, Templar(None, variables=values)), of_role=True)
+    result = one.run_module(prepare_node, arguments, False)
+    assert not result.get("failed"), result["msg"]
+    return bool(result["changed"])
 
 
-@pytest.mark.play
-@pytest.mark.parametrize(("mode", "expected"), [("iptables", "1"), ("nftables", "0")])
-def test_the_role_node_sets_route_localnet_only_in_iptables_mode(fleet: Fleet, mode: str, expected: str) -> None:
-    """The rules of nftables mode do not keep other hosts away from the node's loopback addresses."""
-    node = fleet.nodes["node-1"]
-    node.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
-    fleet.role("node", tasks_from="prerequisites", **DISABLED, kube_nat_mode=mode).ok()
-    assert sysctl(node, LOCALNET) == expected
+def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(nft_node: Node, tmp_path: Path) -> None:
+    nft_node.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
+    assert not prepares(nft_node, tmp_path, prerequisites_nodeport_addresses=["192.0.2.0/24"])
+    assert sysctl(nft_node, LOCALNET) == "0"
+    assert prepares(nft_node, tmp_path, prerequisites_nodeport_addresses=["192.0.2.0/24"],
+                    prerequisites_route_localnet="always")
+    assert sysctl(nft_node, LOCALNET) == "1"
 
 
-@pytest.mark.play
-def test_prerequisites_can_be_disabled(fleet: Fleet) -> None:
-    assert not fleet.role("prerequisites", **DISABLED, prerequisites_route_localnet="never").ok().changed()
-    assert not (fleet.folder / "sysctl.conf").exists()
+def test_prerequisites_can_be_disabled(nft_node: Node, tmp_path: Path) -> None:
+    assert not prepares(nft_node, tmp_path, prerequisites_route_localnet="never")
+    assert not (tmp_path / "sysctl.conf").exists()
 
 
 def in_mounts(folder: Path, *commands: str) -> dict[str, str]:
@@ -127,7 +132,6 @@ EXTRA_MODULES = f"kernel-modules-extra-{os.uname().release}"
     ("Rocky", "10.1", False, f"installed {EXTRA_MODULES}."),
     ("Debian", "13", True, "does not know which packages of Debian (family Debian) contain xt_comment.ko"),
     ("Debian", "13", False, "changed=0 unreachable=0 failed=0"),
-    ("Alpine", "3.22", True, "of Alpine (family Alpine) contain ipset, xt_comment.ko. Set their names in"),
 ])
 def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, version: str, has_iptables: bool,
                                                      result: str) -> None:
@@ -205,9 +209,8 @@ def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> 
 
 
 @pytest.mark.play
-@pytest.mark.parametrize(("variable", "value"), [("prerequisites_route_localnet", "sometimes"),
-                                                 ("prerequisites_install", "perhaps")])
-def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet, variable: str, value: str) -> None:
+def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet) -> None:
+    variable, value = "prerequisites_route_localnet", "sometimes"
     fleet.role("node", tasks_from="prerequisites", **{**DISABLED, variable: value}).failed(variable, value)
     assert not (fleet.folder / "sysctl.conf").exists()
 
@@ -403,9 +406,12 @@ def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
     assert "cali-nat-outgoing" not in text
 
 
-@pytest.mark.play
-def test_the_error_for_an_invalid_value_names_the_variable(fleet: Fleet) -> None:
-    fleet.role("kube_nat", kube_nat_layout="1.23", kube_nat_services=[service()]).failed("kube_nat_layout", "1.23")
+def test_the_error_for_an_invalid_value_names_the_variable(nft_node: Node, tmp_path: Path) -> None:
+    values = {"nodenet_role_options": True, "kube_nat_layout": "1.23", "kube_nat_services": [service()],
+              "kube_nat_state_dir": str(tmp_path / "state")}
+    options = task_options("kube_nat_chains", {}, Variables(values, Templar(None, variables=values)))
+    result = nft_node.run_module(kube_nat_chains, json.loads(json.dumps(options.values)), False)
+    assert result["failed"] and re.search(r"kube_nat_layout\b.*1\.23", options.name_variables(result["msg"]))
 
 
 @pytest.mark.play
