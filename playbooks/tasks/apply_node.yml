@@ -12,7 +12,7 @@
         selects_objects: "{{ nodenet_select | default(none) is truthy }}"
       register: fleet_decision
 
-    # To find the files that these tasks import, ansible-core 2.18 evaluates the path again without the host's variables.
+    # For the imports in these files, ansible-core 2.18 evaluates the path again, without the host's variables.
     - name: Change the rules
       ansible.builtin.include_tasks: >-
         ../../roles/node/tasks/guard/{{ 'tried' if fleet_snapshot.has_trials | default(true) else 'untried' }}_write.yml
