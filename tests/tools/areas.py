@@ -3,16 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The areas of the collection, and the tests that belong to each.
 
-    areas.py check AREA...   fails if an area is unknown
-    areas.py sanity          prints the files that "make lint" gives to Ansible's sanity tests
+    areas.py AREA...   fails if an area is unknown
 """
 
 from __future__ import annotations
 
 import argparse
-import os
-import subprocess
-import sys
 from fnmatch import fnmatchcase
 from pathlib import Path
 
@@ -39,6 +35,8 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/unit/plugin_utils/proposal/*  tests/conformance/felix/test_proposals.py
         tests/conformance/felix/test_previewed_manifests.py  tests/upgrade/test_planned_input.py
         tests/upgrade/test_snapshot_3.py  tests/unit/plugin_utils/test_accepted_names.py
+        tests/unit/plugin_utils/test_pinned_window.py  tests/unit/plugin_utils/test_variables_of_all_hosts.py
+        tests/unit/plugin_utils/test_rollback_after_failure.py
     """),
     (("follow",), """
         tests/integration/follow/*  tests/unit/agent/follow/*  tests/conformance/test_follow.py
@@ -67,57 +65,10 @@ def areas_of(path: str) -> tuple[str, ...]:
     return AREAS
 
 
-def _git(top: Path, *arguments: str) -> str | None:
-    """Return the output of git, or None if it fails."""
-    done = subprocess.run(["git", *arguments], cwd=top, capture_output=True, text=True, check=False)
-    return done.stdout.strip() if done.returncode == 0 else None
-
-
-def base(top: Path) -> str | None:
-    """Return the commit at which the change begins, or None if the clone does not have it.
-
-    That is where HEAD has left NODENET_SINCE, else the upstream branch or origin/main, else the commit before HEAD.
-    """
-    if os.environ.get("NODENET_SINCE"):
-        return _git(top, "merge-base", os.environ["NODENET_SINCE"], "HEAD")
-    head = _git(top, "rev-parse", "HEAD")
-    for branch in ("@{upstream}", "origin/main", "HEAD~1"):
-        commit = _git(top, "merge-base", branch, "HEAD")
-        if commit not in (None, head):
-            return commit
-    return None
-
-
-def changed_files(top: Path) -> list[str] | None:
-    """Return the files that differ from the base, with new and deleted ones, or None without a base."""
-    commit = base(top)
-    paths = _git(top, "diff", "--name-only", "--no-renames", "-z", commit, "--") if commit else None
-    if paths is None:
-        return None
-    print(f"The change is what differs from {commit}. NODENET_SINCE selects another commit.", file=sys.stderr)
-    untracked = _git(top, "ls-files", "--others", "--exclude-standard", "-z") or ""
-    return [path for path in f"{paths}\0{untracked}".split("\0") if path]
-
-
-def sanity_files(top: Path) -> list[str]:
-    """Return the plugins, the commands that they load late, the metadata, and the changed files that still exist."""
-    plugins = [path for path in top.glob("plugins/*/*.py") if not path.parent.name.endswith("_utils")]
-    paths = {*plugins, *top.glob("plugins/module_utils/commands/*.py"), *top.glob("meta/*")}
-    changed = changed_files(top)
-    if changed is None:
-        print('Only the plugins get the sanity tests. "make versions" runs them on all files.', file=sys.stderr)
-    else:
-        paths.update(top / path for path in changed)
-    return sorted(str(path.relative_to(top)) for path in paths if path.is_file() and not path.is_symlink())
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    commands = parser.add_subparsers(dest="command", required=True)
-    commands.add_parser("check").add_argument("AREA", nargs="+", choices=AREAS)
-    commands.add_parser("sanity")
-    if parser.parse_args().command == "sanity":
-        print(*sanity_files(TOP), sep="\n")
+    parser.add_argument("AREA", nargs="+", choices=AREAS)
+    parser.parse_args()
 
 
 if __name__ == "__main__":

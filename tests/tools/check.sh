@@ -55,8 +55,8 @@ slow_checks() {
     section 'ansible-lint: playbooks, roles and metadata'
     # It starts Ansible for each playbook, which would compile the collection each time.
     PYTHONPATH=$top/tests/support/site ansible-lint --nocolor
-    section 'ansible-test: sanity tests of the plugins and of the changed files'
-    tests/tools/sanity.sh changed
+    section 'ansible-test: sanity tests of the plugins'
+    tests/tools/sanity.sh plugins
     section 'antsibull-docs: documentation of plugins and roles'
     antsibull-docs lint-collection-docs --plugin-docs --skip-rstcheck --validate-collection-refs=all \
         --disallow-unknown-collection-refs --check-extra-docs-refs .
@@ -94,7 +94,7 @@ as_user() {
 select_areas() {
     local names
     IFS=', ' read -ra names <<<"$*"
-    [ "${#names[@]}" = 0 ] || python tests/tools/areas.py check "${names[@]}"
+    [ "${#names[@]}" = 0 ] || python tests/tools/areas.py "${names[@]}"
     areas=("${names[@]/#/--area=}")
 }
 

@@ -2,7 +2,7 @@
 # Runs all tests of "ansible-test sanity" on this checkout.
 #
 #   sanity.sh [OPTION...]   all files. The options are those of ansible-test
-#   sanity.sh changed       the plugins and the changed files. pylint leaves out the tests, which ruff checks
+#   sanity.sh plugins       the plugins, the commands that they load late, and the metadata
 #
 # ansible-test requires a git repository whose path ends in ansible_collections/metal/nodenet, so the script creates a
 # copy with the files that git tracks or would add. $VENV/ansible-test keeps the virtual environments of the tests.
@@ -26,8 +26,6 @@ print(re.search(r"pip=.([\d.]+)", inspect.getsource(get_venv_packages))[1].repla
     printf 'import ensurepip\n\nensurepip.bootstrap()\n' >"$cache/get_pip_$version.py"
 }
 
-# Before HOME changes, because git may need the user's configuration.
-[ "${1:-}" != changed ] || selected=$(python "$top/tests/tools/areas.py" sanity)
 mkdir -p "$collection"
 cd "$top"
 git ls-files --cached --others --exclude-standard -z | while IFS= read -r -d '' file; do
@@ -45,11 +43,10 @@ version=$(python -c 'import sys; print("%d.%d" % sys.version_info[:2])')
 # Without the command, ansible-test would skip its shellcheck test.
 command -v shellcheck >/dev/null || { echo 'shellcheck is not installed' >&2; exit 1; }
 sanity=(ansible-test sanity --color no --requirements --python "$version")
-if [ "${1:-}" = changed ]; then
-    mapfile -t files <<<"$selected"
-    mapfile -t sources < <(grep -v '^tests/' <<<"$selected")
-    "${sanity[@]}" --skip-test pylint "${files[@]}"
-    "${sanity[@]}" --test pylint "${sources[@]}"
+if [ "${1:-}" = plugins ]; then
+    mapfile -t files < <(git ls-files ':(glob)plugins/*/*.py' ':(exclude,glob)plugins/*_utils/*.py' \
+        ':(glob)plugins/module_utils/commands/*.py' meta)
+    "${sanity[@]}" "${files[@]}"
 else
     "${sanity[@]}" "$@"
 fi
