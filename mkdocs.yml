@@ -71,7 +71,7 @@ nav:
           - persistence: roles/persistence/README.md
           - follow: roles/follow/README.md
       - Concepts: concepts.md
-      - Input of the modules: writing-rules.md
+      - Input of the modules: exports.md
       - Index of variables: variable-index.md
       - Variables: variables.md
       - Plans and effects: plans.md

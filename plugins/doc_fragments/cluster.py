@@ -19,7 +19,7 @@ options:
       - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices). The Calico modules need
         C(nodes,felixconfigurations,clusterinformations). Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for
         M(metal.nodenet.floating_ip), and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
-        C(docs/writing-rules.md).
+        C(docs/exports.md).
       - A file can contain several documents, such as JSON lines. It can also be the output of C(kubectl get --watch),
         of which only the last state of each object counts. Deleted objects are recognised only with the option
         C(--output-watch-events) of kubectl.

@@ -82,7 +82,7 @@ def test_the_page_on_audits(lab):
 
 
 def test_the_page_on_saved_files(lab):
-    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/writing-rules.md").read_text(encoding="utf-8"))
+    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/exports.md").read_text(encoding="utf-8"))
     lab.exec("ctl", "bash", "-c", export)
     assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_cluster_file="cluster.json").ok().stdout
     collected, _nothing, saved, _encrypted, planned = run_page(lab, "files.md")

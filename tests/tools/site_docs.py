@@ -41,7 +41,7 @@ MOVED = {
     "install.md": "overview.md#install-run-and-test",
     "maintaining.md": "develop/extending.md",
     "nftables-mode.md": "nftables.md#rules-in-nftables-mode",
-    "objects.md": "writing-rules.md#objects-of-the-cluster",
+    "objects.md": "exports.md#objects-of-the-cluster",
     "objects.md#calicos-api-groups": "controller.md#calicos-api-groups",
     "outages.md": "explain.md#two-outages",
     "real-connections.md": "expectations.md#try-them-around-a-write",

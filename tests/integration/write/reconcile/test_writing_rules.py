@@ -15,7 +15,7 @@ from support.packets.traffic import REFUSED, Reply, replying_server, request, ru
 
 pytestmark = pytest.mark.play
 
-_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("guide/modules.md", "writing-rules.md"))
+_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("guide/modules.md", "exports.md"))
 _BLOCKS = re.findall(r"```yaml\n(- .*?)```", _PAGES, re.DOTALL)
 INLINE, FROM_FILE, SINGLE = (yaml.safe_load(block)[0] for block in _BLOCKS)
 ROLE = {"hosts": "nodes", "roles": [{"role": "metal.nodenet.node", "vars": {
