@@ -42,13 +42,16 @@ class ConntrackOptions(NamedTuple):
 
 
 def table_size(options: ConntrackOptions, section: Any, version: str, cpus: int) -> int:
-    """Return the size that a version of kube-proxy would set; 0 if it sets none."""
+    """Return the size that a version of kube-proxy would set; 0 if it sets none.
+
+    Unlike in kube-proxy, ``min`` also counts if the CPUs have reached the limit.
+    """
     per_core, least = (_number(setting_of(section, name)) if given is None else given
                        for name, given in (("maxPerCore", options.max_per_core), ("min", options.min)))
     numbers = tuple(int(part) for part in version.split(".") if part.isdecimal())
-    if per_core * cpus > _LARGEST_TABLE and (not numbers or numbers >= _FIRST_WITH_LIMIT):
-        return _LARGEST_TABLE
-    return max(per_core * cpus, least) if per_core else 0
+    has_limit = not numbers or numbers >= _FIRST_WITH_LIMIT
+    of_cpus = min(per_core * cpus, _LARGEST_TABLE) if has_limit else per_core * cpus
+    return max(of_cpus, least) if per_core else 0
 
 
 def _number(value: object) -> int:
@@ -92,20 +95,20 @@ class ConntrackSettings:
                 yield f"nf_conntrack_{name} cannot be set to {value}: {error.strerror}"
         size = table_size(self._options, section, version, os.cpu_count() or 1)
         try:
-            if self._raise(_SYSCTL.format("max"), size):
+            if size:
+                self._raise(_SYSCTL.format("max"), size)
                 self._raise(_BUCKETS, size // 4)
         except OSError as error:
             yield (f"the table of connections cannot be raised to {size} entries: {error.filename}: {error.strerror}. "
                    "In a container, set nf_conntrack_max on its host")
 
-    def _raise(self, path: str, value: int) -> bool:
+    def _raise(self, path: str, value: int) -> None:
         with open(path, encoding="ascii") as file:
             old = int(file.read())
         # The kernel takes 0 as no limit.
         if 0 < old < value:
             _write(path, value)
             self._log(f"{os.path.basename(path)} is raised from {old} to {value}")
-        return 0 < old < value
 
 
 def _write(path: str, value: int) -> None:
