@@ -25,8 +25,6 @@ node_name: "{{ inventory_hostname }}"
 nodenet_strict: true
 # The plan pins options, modes, pools and frontends. Apply reads the endpoints again before each batch.
 nodenet_current_endpoints: true
-nodenet_serial: [1, "20%", "100%"]
-nodenet_commit_confirm_timeout: 120
 nodenet_probes:
   - name: the API server answers through its service
     tcp: {host: 10.96.0.1, port: 443}
