@@ -40,13 +40,13 @@ nav:
       - The role: guide/role.md
       - Review a change: guide/review.md
       - Recipes: guide/recipes.md
-      - Molecule: guide/molecule.md
+      - Molecule: molecule.md
   - Change windows:
       - Change window: runbook.md
       - Troubleshooting: troubleshooting.md
       - Run in CI: ci.md
       - Run in AWX: awx.md
-      - Replace kube-proxy: follow.md
+      - The follower: follow.md
       - Switch to nftables: nftables.md
   - Diagnose:
       - Audit: audit.md
@@ -71,12 +71,12 @@ nav:
           - persistence: roles/persistence/README.md
           - follow: roles/follow/README.md
       - Concepts: concepts.md
-      - Input of the modules: exports.md
+      - Exports: exports.md
       - Index of variables: variable-index.md
       - Variables: variables.md
       - Plans and effects: plans.md
       - Expectations: expectations.md
-      - The Molecule scenario: molecule.md
+      - What a rollback undoes: rollback.md
       - Playbooks: playbooks.md
       - Codes: findings.md
       - Detection: detection.md

@@ -1222,6 +1222,11 @@ releases:
         - Change windows - The default batches of ``apply`` have no more nodes than
           Ansible has forks. For larger ones, raise ``--forks`` or set ``nodenet_serial``.
           The old and the new node of a floating IP share a batch, whatever its size.
+        - Follow - If the export has kube-proxy's ConfigMap, the follower sets the
+          timeouts of connection tracking that kube-proxy would set with it. By default,
+          these are 86,400 seconds for established TCP connections, and 3,600 in the
+          state CLOSE_WAIT. The role left them alone before. To keep your own values,
+          set their keys in ``follow_conntrack_timeouts`` to 0.
         - 'Molecule - If the variables refuse losses, a change without a review fails.
           So does one whose playbook no longer reaches a host. Accept them with ``Accept-Loss:
           no-review`` or with the host''s name. To get the roles of the base installed,
@@ -1410,6 +1415,9 @@ releases:
         - Change windows - It is a loss if a floating IP or a Service takes an address
           and port that another one still has, or if a new floating IP has the address
           of another node.
+        - Change windows - The example inventory set ``nodenet_serial`` and ``nodenet_commit_confirm_timeout``
+          to their defaults, which switched off the limit of the batches and the longer
+          guard. Remove both lines from your copy.
         - Change windows - The printed undo command of the role contacts only the
           hosts that the run has written. It repeats the state directory and the login
           if the play sets them.
@@ -1418,18 +1426,45 @@ releases:
         - Change windows - ``nodenet_plan`` accepts a value or a path that was pasted
           with its quotes. A text that is too long for a path is refused with a short
           excerpt.
+        - Change windows - the execution environment in the manual installs git before
+          it installs the collection.
+        - Change windows - the workflow for AWX in the manual ends with a job that
+          fails after a rollback. Add that job to your workflow, or a failed window
+          stays green.
         - Diagnosis - Advice named a BGPConfiguration that the cluster did not have.
         - Diagnosis - An audit did not warn about a stopped follower beside kube-proxy.
         - Diagnosis - An audit reported a difference if kube-proxy had put its jumps
           above Calico's, as after a flush.
         - Diagnosis - ``explain`` blamed a blocked range or a firewall's policy if
           the rule of a Service was missing.
+        - Follow - A ``min`` above 1,048,576 for the table of connections was ignored
+          on a node with more than 32 CPUs.
         - Follow - A follower that only moves floating IPs overwrote the timeouts
           of connection tracking that kube-proxy had set.
+        - Follow - It raises the number of hash buckets also if the table of connections
+          is already large enough.
+        - General - AWX lists the whole review, result and audit, and the names to
+          accept. It showed only the first 1,024 characters of each.
+        - General - The recipe for a new node said to join it without Felix, and did
+          not install the follower.
         - Input - A list that was typed with brackets or quotes, such as ``-e nodenet_serial=[1,50%]``,
           is read as that list. If a space has cut it off, the error says so.
+        - Molecule - A new export in which the pod of a floating IP has restarted
+          or moved no longer fails the review. The containers have the pods of the
+          base while its rules are written, and those of the change afterwards.
+        - Molecule - A playbook that fails is reported with its task and message.
+          It gets advice only if the cause is known, and ``Accept-Loss`` is no longer
+          offered where it cannot help.
         - Molecule - An expectation to a Service no longer fails on a host that keeps
           kube-proxy.
+        - Molecule - in a branch pipeline of GitLab, the jobs molecule and preview
+          use GitLab's trial merge only if it is of the job's commit, and a fork fetches
+          it from the project that has the merge request. The job preview compares
+          with the target of the request, not always with the default branch. To get
+          these jobs, move your CI files away and run ``molecule_init`` again.
+        - Roles (review) - the manual says that the pin, the guard and the rollback
+          cover only the collection's roles, and no other roles or tasks of the same
+          playbook.
         - Roles - A second use of the role in one command took the undo command out
           of the result.
         - Roles - An export that one node had found to be partial or old was still
@@ -1463,10 +1498,24 @@ releases:
           names the addresses that Calico's differing rules affect.
         - Diagnosis - An audit warns about endpoints on a bridge that no pod of the
           node has.
+        - General - The manual has a recipe for the NAT address of a group, and a
+          section for a cancelled job. The runbook uses ``site.yml``. ``docs/writing-rules.md``
+          is now ``docs/exports.md``, and Molecule has one page.
         - Modules (commit_guard) - The new result ``wrote`` says what a run has written.
         - Molecule - The scenario checks the Services of a host whose ``node_kube_nat``
           is false. Its container gets kube-proxy's rules from the export as a stand-in,
           so a floating IP or a blocked range that breaks a Service now fails.
+        - Molecule - The scenario uses the vault password files that ``ansible.cfg``
+          names.
+        - Molecule - The scenario warns about such hosts of the inventory in its output
+          and in ``review.md``.
+        - Molecule - ``review.md`` begins with the result of the whole run, its first
+          cause and a way out. It is also written for bad input. If a connection arrives
+          at the wrong pod, verify names the floating IP, Service or rule that took
+          it.
+        - Roles (review) - The review of a role, ``plan`` and ``apply`` warn if two
+          hosts can be the same machine, or if the ``ansible_host`` of a host belongs
+          to another Node. Hosts with different ports or jump hosts get no warning.
         - Roles (review) - The review warns if ``nodenet_serial`` writes all nodes
           at once.
         - Roles - A warning that the summary has is no longer repeated by the task
@@ -1478,9 +1527,13 @@ releases:
         all that its write does. Nodes can keep kube-proxy and use the rest.
     fragments:
       - 0.12.0.yml
+      - awx-and-gitlab.yml
       - journal.yml
       - kept-proxy.yml
+      - manual.yml
       - molecule-kept-proxy.yml
+      - molecule-required-check.yml
+      - same-machine.yml
       - shorter-review.yml
       - undo.yml
       - verdicts.yml

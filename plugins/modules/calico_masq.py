@@ -17,6 +17,11 @@ description:
     masqueraded if its source is in a pool with outgoing NAT and its destination is in no pool.
   - A set of nftables cannot have a network inside another one. With O(dataplane=nftables), the module leaves out such a
     pool or host, which changes nothing for packets. Felix 3.32.1 would fail here.
+  - A UDP flow that begins while the rules are missing keeps the address of its pod. So when the module changes or
+    restores rules, it deletes the pools' UDP flows to the outside that have neither masquerading nor replies. A killed
+    run can leave them.
+  - Once an old O(nat_outgoing_address) is removed from the node, the next run deletes its UDP flows. That needs an
+    earlier run that has seen the address there.
   - Disabled pools are treated like enabled ones, as in Felix.
   - O(nat_outgoing_address) applies to IPv4 only. IPv6 packets get the address of the outgoing interface. Felix would
     fail here.

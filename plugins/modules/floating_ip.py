@@ -15,6 +15,8 @@ author:
 description:
   - Creates the chains C(cali-fip-dnat) and C(cali-fip-snat) in the table nat, for IPv4 and IPv6. Packets to an external
     address (floating IP) are forwarded to its pod. This includes packets from the node itself and from the pod.
+  - The module neither announces nor routes the address, so your network must lead it to the pod's node. It works beside
+    kube-proxy, but not beside Felix.
   - If an external address is mapped to several pods, or a pod has several external addresses, the module warns and uses
     the address that comes first in text order, like Felix.
   - After a successful update, the module deletes the connection-tracking flows of external addresses that were removed
@@ -80,6 +82,9 @@ options:
         floating IPs.
       - The rest of this description also holds for M(metal.nodenet.calico_masq) and
         M(metal.nodenet.service_loop_block).
+      - The module reads the other entries from the rules, also from those that a stopped Felix has left. It fails if
+        one of its chains has a rule that belongs to no entry. Filters such as O(families) apply only to the entries of
+        this task.
       - If another program has deleted an entry from the rules, or has emptied the module's set or chain, the next task
         does not restore the entries, but names them in a warning.
       - The node keeps a record of the last run for entries that the rules cannot show, for example after all rules of

@@ -16,7 +16,7 @@ import pytest
 from support.harness.ci_jobs import Job
 from support.samples.user_repository import TOP, Production, exported_items, write_files
 
-PAGE = "".join((TOP / name).read_text() for name in ("docs/molecule.md", "docs/guide/molecule.md"))
+PAGE = (TOP / "docs/molecule.md").read_text()
 #: Prints the rules in the containers of the scenario.
 ALL_RULES = """label=metal.nodenet=$(printf %s "$(pwd -P)/molecule/nodenet" | sha256sum | cut -c1-8)
 for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name" rules.py print; done"""

@@ -130,7 +130,7 @@ def check_refusal_and_acceptance(tmp_path, archives, ci, playbook):
     review = request.push({**cluster(services=["web"]), "group_vars/all.yml": {
         **VARIABLES, "kube_nat_localhost_nodeports": False}}, succeeds=False)
     assert re.search("Loss:.*default/cart", review) and re.search("LOSS.*localhost_nodeports", request.output)
-    shown = (TOP / "docs/guide/molecule.md").read_text().partition("```text\n")[2].partition("\n")[0]
+    shown = (TOP / "docs/molecule.md").read_text().partition("```text\n")[2].partition("\n")[0]
     assert shown and shown in request.output
     assert "```diff" in review and "No container stands for node" in review and "UNMET" not in request.output
     assert request.case.find("failure") is not None

@@ -61,8 +61,38 @@ def test_link_targets_exist(document: Path) -> None:
         file, _hash, anchor = link.partition("#")
         target = (document.parent / file).resolve() if file else document
         assert target.exists(), link
-        if anchor:
-            assert anchor in {*map(_anchor, _heading(_text(target))), *_id(_text(target))}, link
+        assert not anchor or anchor in _anchors(target), link
+
+
+def test_the_pages_exist_that_messages_and_ansible_doc_name() -> None:
+    sources = [path for folder in ("plugins", "playbooks", "roles") for path in (_TOP / folder).rglob("*")
+               if path.suffix in (".py", ".yml", ".j2")]
+    links = {link for path in sources for link in re.findall(r"\b(docs/[\w/-]+\.md)(?:#([\w-]+))?", _text(path))}
+    assert links
+    for file, anchor in links:
+        assert (_TOP / file).exists() and (not anchor or anchor in _anchors(_TOP / file)), (file, anchor)
+
+
+@pytest.mark.parametrize("answer", [
+    "troubleshooting.md#the-write-was-rolled-back", "guide/recipes.md#give-a-group-its-own-nat-address",
+    "runbook.md#batches", "guide/recipes.md#remove-all-rules", "troubleshooting.md#a-service-is-unreachable",
+    "guide/keep-kube-proxy.md#a-floating-ip-as-a-single-task", "troubleshooting.md#the-job-was-cancelled",
+    "guide/recipes.md#add-a-node"])
+def test_the_readme_links_to_the_page_for_each_frequent_question(answer: str) -> None:
+    file, _hash, anchor = answer.partition("#")
+    assert (_TOP / "docs" / file).resolve() in _linked_pages("../README.md")
+    assert anchor in _anchors(_TOP / "docs" / file)
+
+
+def test_no_example_fixes_the_batches_or_the_time_of_the_guard() -> None:
+    """Even their default values switch off the limits that follow from the forks."""
+    examples = [*map(_text, (_TOP / "playbooks/example").rglob("*.yml")),
+                *(block for path in _DOCUMENTS for block in _text(path).split("```")[1::2])]
+    assert not re.findall(r"(?m)^ *nodenet_(?:serial|commit_confirm_timeout):.*", "\n".join(examples))
+
+
+def _anchors(page: Path) -> set[str]:
+    return {*map(_anchor, _heading(_text(page))), *_id(_text(page))}
 
 
 def _anchor(heading: str) -> str:
@@ -118,7 +148,8 @@ def test_messages_in_the_manual_exist() -> None:
 
 
 def _linked_pages(name: str) -> set[Path]:
-    return {(_TOP / "docs" / link.partition("#")[0]).resolve() for link in _link(_text(_TOP / "docs" / name))}
+    page = _TOP / "docs" / name
+    return {(page.parent / link.partition("#")[0]).resolve() for link in _link(_text(page))}
 
 
 def test_every_page_is_in_an_index() -> None:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The playbooks of the manual's pages about modules run as written, and packets do what the pages say."""
+"""The playbooks of the manual's page about modules run as written, and packets do what it says."""
 
 from __future__ import annotations
 
@@ -15,8 +15,7 @@ from support.packets.traffic import REFUSED, Reply, replying_server, request, ru
 
 pytestmark = pytest.mark.play
 
-_PAGES = "".join((TOP / "docs" / name).read_text(encoding="utf-8") for name in ("guide/modules.md", "exports.md"))
-_BLOCKS = re.findall(r"```yaml\n(- .*?)```", _PAGES, re.DOTALL)
+_BLOCKS = re.findall(r"```yaml\n(- .*?)```", (TOP / "docs/guide/modules.md").read_text(encoding="utf-8"), re.DOTALL)
 INLINE, FROM_FILE, SINGLE = (yaml.safe_load(block)[0] for block in _BLOCKS)
 ROLE = {"hosts": "nodes", "roles": [{"role": "metal.nodenet.node", "vars": {
     "node_cluster": "cluster.json", "node_name": "node1", "node_calico_nat": True,
