@@ -37,18 +37,23 @@ class Lab:
         #: The directory in which commands on ctl run. Reports are in its ``.nodenet``.
         self.home = set_up_controller(self.ctl)
         self.api = start_control_plane(self.ctl, cleanup)
-        for item in objects.nodes():
-            self.api.request("POST", "/api/v1/nodes", item)
-        self.api.put(*objects.services())
-
         self.nodes: dict[str, Machine] = {}
         self.proxies: dict[str, KubeProxy] = {}
         for number in NUMBERS:
-            name, server = f"node{number}", f"server{number}"
+            cleanup.enter_context(run_server(self.network[f"server{number}"], f"server{number}", objects.SERVER_PORT))
+        self._start_nodes(folder, cleanup)
+
+    def _start_nodes(self, folder: Path, cleanup: ExitStack) -> None:
+        for item in objects.nodes():
+            self.api.request("POST", "/api/v1/nodes", item)
+        self.api.put(*objects.services())
+        for number in NUMBERS:
+            name = f"node{number}"
             self.nodes[name] = cleanup.enter_context(boot(name, self.network[name], folder, ("/home", "/root", "/tmp")))
+            # The node has its own copy of this directory of the real machine.
+            self.nodes[name].exec("rm", "-rf", "/var/lib/nodenet")
             set_up_node(self.nodes[name], node_address(number), self.home / ".ssh")
             add_kubelet_chains(self.nodes[name])
-            cleanup.enter_context(run_server(self.network[server], server, objects.SERVER_PORT))
             self.proxies[name] = KubeProxy(self.nodes[name], self.api, _MODES[name])
             self.proxies[name].start()
         self.wait_until_delivering()

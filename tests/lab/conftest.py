@@ -1,7 +1,8 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The fixtures ``lab`` (three nodes without kubelets) and ``cluster`` (two nodes with kubelets and pods).
+"""The fixtures ``lab`` (three nodes without kubelets), ``cluster`` (two nodes with kubelets and pods), and ``site``
+(the README's example on nodes with systemd).
 
 Test files share one lab, so a test undoes what would disturb others. A file that cannot do that has the marker
 ``spoils_lab``: it runs after the others, and the next file gets a new lab. So does the file after a failed test.
@@ -20,6 +21,7 @@ import pytest
 from lab.cluster import Lab
 from lab.kubelets.cgroups import has_version_1
 from lab.kubelets.cluster import Cluster
+from lab.readme_site import ReadmeSite
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -97,3 +99,19 @@ def cluster(shared_lab: SharedLab, tmp_path_factory: pytest.TempPathFactory) -> 
     shared_lab.stop()
     with ExitStack() as cleanup:
         yield Cluster(tmp_path_factory.mktemp("cluster"), cleanup)
+
+
+@pytest.fixture(scope="module")
+def running_site(shared_lab: SharedLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ReadmeSite]:
+    """One control plane for each test file."""
+    shared_lab.stop()
+    with ExitStack() as cleanup:
+        yield ReadmeSite(tmp_path_factory.mktemp("site"), cleanup)
+
+
+@pytest.fixture
+def site(running_site: ReadmeSite) -> Iterator[ReadmeSite]:
+    """New nodes without rules, the first objects, and the README's three files."""
+    with ExitStack() as cleanup:
+        running_site.begin(cleanup)
+        yield running_site

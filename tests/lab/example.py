@@ -20,8 +20,7 @@ SITE = "../nodes"
 
 def save_readme_files(lab: Lab) -> None:
     """Export the cluster and save the files, as the README does, for three nodes."""
-    export, _check, _write = readme.COMMANDS
-    save_files(lab, export, readme.FILES)
+    save_files(lab, readme.COMMANDS[0], readme.FILES)
 
 
 def save_files(lab: Lab, export: str, files: dict[str, str]) -> None:

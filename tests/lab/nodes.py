@@ -22,8 +22,6 @@ def set_up_node(node: Machine, address: str, ssh_folder: Path) -> None:
     """Set up a node. ``ssh_folder`` is the controller's: the node accepts its key, and is added to its known hosts."""
     for tool in ("iptables", "ip6tables"):
         node.exec("update-alternatives", "--quiet", "--set", tool, f"/usr/sbin/{tool}-{node.network.backend}")
-    # The node has its own copy of this directory of the real machine.
-    node.exec("rm", "-rf", "/var/lib/nodenet")
 
     # The real machine may have a user with this name.
     node.exec("sed", "-i", f"/^{USER}:/d", "/etc/passwd", "/etc/shadow")

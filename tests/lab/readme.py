@@ -27,6 +27,6 @@ INVENTORY = _find(r"^echo '(.*)' >") + "\n"
 AUDIT = shlex.split(_find(r"^(ansible-playbook .*metal\.nodenet\.verify.*)"))
 _EXAMPLE = _README.partition("\n## Review a change\n")[2].partition("\n## ")[0]
 FILES = {block.argument: block.text for block in blocks_of(_EXAMPLE) if block.kind == "file"}
-#: Its blocks of commands: export, check, write.
+#: Its blocks of commands: export, check, write, undo.
 COMMANDS = re.findall(r"(?s)```sh\n(.*?)```", _EXAMPLE)
 USER = _find(r"--user (\w+)")

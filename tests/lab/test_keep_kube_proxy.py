@@ -20,8 +20,8 @@ from lab.cluster import Lab
 from lab.example import SITE, move_web1, replace_pod, save_files, start_clients, start_old_pod
 from lab.network import NUMBERS, node_address
 from lab.objects import SERVER_PORT
-from support.harness.manual_page import PageBlock, blocks_of, matches
-from support.harness.playbooks import PlaybookRun
+from lab.pages import follow_blocks, section_of, type_commands
+from support.harness.manual_page import PageBlock, blocks_of
 from support.harness.waiting import wait_until
 from support.packets.traffic import request, run_server
 
@@ -35,29 +35,7 @@ _TIMEOUT = "net.netfilter.nf_conntrack_tcp_timeout_established"
 
 
 def _section(heading: str) -> list[PageBlock]:
-    blocks = blocks_of(_PAGE.partition(f"\n## {heading}\n")[2].partition("\n## ")[0])
-    assert blocks, f"the page has no examples under {heading}"
-    return blocks
-
-
-def _type(lab: Lab, commands: str) -> PlaybookRun:
-    done = lab.ctl.run("env", "-C", SITE, "bash", "-ec", commands)
-    print(f"$ {commands.strip()}\n{done.stdout[-6000:]}{done.stderr}")
-    return PlaybookRun(done.returncode, done.stdout, done.stderr)
-
-
-def _run(lab: Lab, blocks: list[PageBlock]) -> list[PlaybookRun]:
-    """Save the files, type the commands, and compare their exit codes and outputs with the page."""
-    runs: list[PlaybookRun] = []
-    for block in blocks:
-        if block.kind == "file":
-            lab.ctl.write(f"{SITE}/{block.argument}", block.text)
-        elif block.kind == "output":
-            assert matches(block.text, runs[-1].stdout), runs[-1].stdout
-        else:
-            run = _type(lab, block.text)
-            runs.append(run.failed() if block.argument == "fails" else run.ok())
-    return runs
+    return blocks_of(section_of("guide/keep-kube-proxy.md", heading))
 
 
 @contextmanager
@@ -148,7 +126,7 @@ def test_review_and_write(lab: Lab) -> None:
     export, site, inventory, *commands = _section("Review and write")
     save_files(lab, export.text, {block.argument: block.text for block in (site, inventory)})
     with _without_lost_connections(lab):
-        _reviewed, written = _run(lab, commands)
+        _reviewed, written = follow_blocks(lab, commands)
     _wait_for_smtp(lab, 1)
     _assert_masquerading(lab)
     assert _nodes_with_rule(lab, "cali-cidr-block -d 10.96.0.0/12") == list(lab.nodes)
@@ -163,7 +141,7 @@ def test_the_nightly_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab:
                 proxy.start()
             replace_pod(lab, old_server)
             _start_smtp(lab, 3)
-            _run(lab, _section("Run every night"))
+            follow_blocks(lab, _section("Run every night"))
     _wait_for_smtp(lab, 3)
 
 
@@ -171,7 +149,7 @@ def test_a_harmful_edit_fails_the_nightly_run(lab: Lab) -> None:
     [nightly] = _section("Run every night")
     rules = _rules(lab, "cali")
     with _without_lost_connections(lab), _edited(lab, "[10.96.0.0/12]", "[10.96.0.0/12, 10.244.0.0/16]"):
-        _type(lab, nightly.text).failed("LOSS", "blocked range 10.244.0.0/16")
+        type_commands(lab, nightly.text).failed("LOSS", "blocked range 10.244.0.0/16")
     assert _rules(lab, "cali") == rules
 
 
@@ -186,15 +164,15 @@ def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab) -
         assert lab.probe(f"pod{number}", "10.96.0.81", 80) is None
     _wait_for_smtp(lab, 3)
     _assert_masquerading(lab)
-    failed = _type(lab, audit.text)
+    failed = type_commands(lab, audit.text)
 
     for name in flushed:
-        _type(lab, restart.text.replace("node1", name)).ok()
+        type_commands(lab, restart.text.replace("node1", name)).ok()
         lab.proxies[name].start()
     move_web1(lab, 1)
     lab.wait_until_delivering()
     with _without_lost_connections(lab):
-        [passed] = _run(lab, [audit])
+        [passed] = follow_blocks(lab, [audit])
     assert "3 nodes: 3 ok" in passed.stdout
     failed.failed("3 nodes: 1 ok", "Restart kube-proxy")
 
@@ -202,7 +180,7 @@ def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab) -
 def test_the_follower_moves_the_floating_ip_and_leaves_the_rest_to_kube_proxy(
         lab: Lab, followers: dict[str, str]) -> None:
     with _without_lost_connections(lab):
-        [installed] = _run(lab, _section("When you need the follower"))
+        [installed] = follow_blocks(lab, _section("When you need the follower"))
         command = re.findall(r"Start or restart: (/.* follow)", installed.stdout)[0].split()
         for name, node in lab.nodes.items():
             # As if kube-proxy's configuration had this value.
@@ -225,13 +203,13 @@ def test_the_undo_takes_back_an_edit_but_not_a_move(lab: Lab) -> None:
     first = f"- {{external: {_FLOATING_IP}, endpoint: mail/smtp-0}}"
     with _without_lost_connections(lab):
         with _edited(lab, first, f"{first}\n      {first.replace(_FLOATING_IP, _SECOND_FLOATING_IP)}"):
-            _run(lab, _section("Run every night"))
+            follow_blocks(lab, _section("Run every night"))
         assert _nodes_with_rule(lab, _SECOND_FLOATING_IP) == ["node1"]
         _start_smtp(lab, 2)
         _wait_for_smtp(lab, 2)
         move_web1(lab, 3)
         rules = _proxy_rules(lab)
-        _run(lab, _section("Undo"))
+        follow_blocks(lab, _section("Undo"))
     assert not _nodes_with_rule(lab, _SECOND_FLOATING_IP)
     _wait_for_smtp(lab, 2)
     assert _proxy_rules(lab) == rules
@@ -240,7 +218,7 @@ def test_the_undo_takes_back_an_edit_but_not_a_move(lab: Lab) -> None:
 def test_the_audit_warns_only_about_the_follower_that_has_stopped(lab: Lab, followers: dict[str, str]) -> None:
     _stop_follower(lab, "node1", followers)
     with _without_lost_connections(lab):
-        [audited] = _run(lab, _section("Audit"))
+        [audited] = follow_blocks(lab, _section("Audit"))
     assert "3 nodes: 3 ok" in audited.stdout
     assert "nodenet-follow does not run, so floating IPs" in audited.flat
     report = json.loads(lab.exec("ctl", "cat", f"{SITE}/reports/verify.json"))
@@ -252,7 +230,7 @@ def test_remove_leaves_the_services(lab: Lab, followers: dict[str, str]) -> None
         _stop_follower(lab, name, followers)
     rules = _proxy_rules(lab)
     with _without_lost_connections(lab):
-        refused, _removed = _run(lab, _section("Remove"))
+        refused, _removed = follow_blocks(lab, _section("Remove"))
         assert _proxy_rules(lab) == rules
         move_web1(lab, 1)
     assert "LOSS" in refused.stdout and "default/web1" not in refused.stdout
@@ -262,7 +240,7 @@ def test_remove_leaves_the_services(lab: Lab, followers: dict[str, str]) -> None
 
 def test_the_single_task_needs_the_route(lab: Lab) -> None:
     with _without_lost_connections(lab):
-        _run(lab, _section("A floating IP as a single task"))
+        follow_blocks(lab, _section("A floating IP as a single task"))
     _wait_for_smtp(lab, 2)
     lab.exec("client", "ip", "route", "delete", _FLOATING_IP)
     assert not lab.probe("client", _FLOATING_IP, SERVER_PORT)

@@ -50,7 +50,6 @@ def test_the_installation_and_the_export_of_the_readme(lab):
     task = {"metal.nodenet.kube_nat_chains": {"cluster": "cluster.json", "node_name": "{{ inventory_hostname }}"}}
     lab.ctl.write("rules.yml", yaml.safe_dump([{"hosts": "nodes", "become": True, "tasks": [task]}]))
     assert lab.playbook("rules.yml", "--check", "--diff").ok().stdout.count(" changed=0 ") == 3
-    assert "3 nodes: " in lab.exec("ctl", "bash", "-c", line_of("README.md", "metal.nodenet.plan --user"))
 
 
 def test_the_other_ways_to_install(lab):
@@ -122,16 +121,16 @@ def test_the_playbooks_of_the_page_on_nftables(lab):
     assert not cleaned.ok().changed()
 
 
-def test_the_page_on_change_windows(lab):
+def test_the_runbook_with_plan_and_apply(lab):
     example = yaml.safe_load((readme.TOP / "playbooks/example/group_vars/nodes.yml").read_text())
     lab.ctl.write("group_vars/nodes.yml", yaml.safe_dump(
         {**example, "kube_nat_masquerade_all": True, "ansible_pipelining": True}))
     for proxy in lab.proxies.values():
         proxy.stop()
-    _prepared, planned, applied, verified, rolled_back, removed = run_page(lab, "runbook.md")
+    _prepared, planned, applied = run_page(lab, "runbook.md")
     assert "3 nodes: 3 to change" in planned
     assert "3 nodes: 3 changed" in applied
-    assert "3 nodes: 3 ok" in verified
-    assert "3 nodes: 3 rolled back" in rolled_back
-    assert "3 nodes: 3 changed" in removed
+    assert "3 nodes: 3 ok" in lab.playbook("verify").ok().stdout
+    assert "3 nodes: 3 rolled back" in lab.playbook("rollback").ok().stdout
+    assert "3 nodes: 3 changed" in lab.playbook("remove").ok().stdout
     assert "KUBE-SVC" not in lab.exec("node1", "iptables-save")

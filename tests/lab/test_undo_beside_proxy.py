@@ -38,7 +38,7 @@ def _nodes_with(lab: Lab, path: str) -> list[str]:
 
 
 def test_no_connection_is_lost_by_the_write_its_undo_and_remove(lab: Lab) -> None:
-    export, check, write = readme.COMMANDS
+    export, check, write, _undo = readme.COMMANDS
     with ExitStack() as cleanup, ExitStack() as old_server:
         start_old_pod(lab, old_server)
         save_readme_files(lab)

@@ -6,6 +6,7 @@
 A comment on the line before a code block says what the block is. Other blocks are ignored.
 
     <!-- file: NAME -->   the content of a file
+    <!-- append: NAME --> lines for the end of a file
     <!-- run -->          shell commands, each of which must succeed
     <!-- run: fails -->   shell commands of which the last must fail
     <!-- output -->       what the last block of commands has printed. A line ``...`` stands for any number of lines,
@@ -29,9 +30,9 @@ from typing import NamedTuple
 
 from support.harness import preloading
 
-_BLOCK = re.compile(r"^<!-- (?P<kind>file|run|output)(?:: (?P<argument>\S+))? -->\n```\w*\n(?P<text>.*?)^```$"
+_BLOCK = re.compile(r"^<!-- (?P<kind>file|append|run|output)(?:: (?P<argument>\S+))? -->\n```\w*\n(?P<text>.*?)^```$"
                     r"|^<!-- setup:(?P<setup>.*?)-->$", re.MULTILINE | re.DOTALL)
-_MARK = re.compile(r"<!--\s*(?:file|run|output|setup)\b")
+_MARK = re.compile(r"<!--\s*(?:file|append|run|output|setup)\b")
 _OMITTED = "..."
 _ISOLATED = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 
@@ -103,14 +104,19 @@ def _run(blocks: list[PageBlock], folder: Path) -> dict[int, str]:
     return outputs
 
 
+def saving_commands(block: PageBlock) -> str:
+    """Return the shell's commands that save a block of the kind ``file`` or ``append``."""
+    path, operator = Path(block.argument), ">>" if block.kind == "append" else ">"
+    return (f"mkdir -p {shlex.quote(str(path.parent))}\n"
+            f"printf %s {shlex.quote(block.text)} {operator}{shlex.quote(str(path))}")
+
+
 def _commands(block: PageBlock, log: Path) -> str:
     """Return the shell's commands for one block."""
     if block.kind == "output":
         return ""
-    if block.kind == "file":
-        path = Path(block.argument)
-        return (f"mkdir -p {shlex.quote(str(path.parent))}\n"
-                f"printf %s {shlex.quote(block.text)} >{shlex.quote(str(path))}")
+    if block.kind != "run":
+        return saving_commands(block)
     assert block.argument in ("", "fails"), block.argument
     ending = " && exit 1 || true" if block.argument else ""
     return f"{{ {block.text.strip()}{ending}\n}} >{shlex.quote(str(log))} 2>&1"

@@ -28,6 +28,7 @@ class SystemdMachine:
     def __init__(self, name: str, network: Node, folder: Path, pid: int) -> None:
         self.name = name
         self.network = network
+        self.pid = pid
         self._folder = folder
         self._enter = ["nsenter", f"--target={pid}", "--net", "--mount", "--uts", "--pid", "--ipc", "--cgroup",
                        "env", f"PATH={_SYSTEM_PATH}"]

@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 # The nodes and the export of the README's example. The nodes are network namespaces.
-for number in 1 2 3; do
+for number in 1 2; do
   ip netns add "node$number"
   ip -n "node$number" link set lo up
   ip -n "node$number" link add eth0 up type veth peer name peer
@@ -14,7 +14,6 @@ for number in 1 2 3; do
 done
 # These variables stand for SSH and for the host names.
 ansible-playbook() { command ansible-playbook "$@" -i ~/simulated.yml; }
-ansible() { command ansible "$@" -i ~/simulated.yml; }
 export ANSIBLE_GATHERING=explicit
 printf 'all:\n  vars:\n' >~/simulated.yml
 sed 's/^/    /' >>~/simulated.yml <<'END'
@@ -30,9 +29,7 @@ persistence_units: never
 END
 # The cluster has one file for each Node and Service.
 mkdir ~/cluster
-kubectl() {
-  if [ "$1" = delete ]; then rm ~/cluster/"$3"; else cat ~/cluster/*; fi
-}
+kubectl() { cat ~/cluster/*; }
 add_node() {
   cat >~/cluster/"node$1" <<END
 {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node$1"}, "spec": {"podCIDR": "10.244.$1.0/24"}}
@@ -45,12 +42,6 @@ add_service() {
 {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
  "metadata": {"namespace": "$1", "name": "$2", "labels": {"kubernetes.io/service-name": "$2"}},
  "ports": [{"name": "http", "port": 8080}], "endpoints": [{"addresses": ["10.244.1.$3"]}]}
-END
-}
-add_pod() {
-  cat >~/cluster/"$2" <<END
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "$1", "name": "$2"}, "spec": {"nodeName": "node$3"},
- "status": {"phase": "Running", "podIP": "10.244.$3.$4"}}
 END
 }
 add_node 1

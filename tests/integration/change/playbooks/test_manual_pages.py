@@ -9,6 +9,7 @@ With ``NODENET_REFRESH=1``, the real output replaces each block of output that i
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from contextlib import ExitStack
 from pathlib import Path
@@ -19,6 +20,9 @@ from support.harness.manual_page import blocks_of, matches, with_outputs, wrong_
 from support.networks.reviewed_site import Site
 
 PAGES = ["preview.md"]
+#: The test in tests/lab that runs each page, or each of its sections.
+LAB_PAGES = {"runbook.md": "test_recipes.py", "guide/recipes.md": "test_recipes.py",
+             "troubleshooting.md": "test_troubleshooting.py"}
 
 
 @pytest.mark.play
@@ -38,11 +42,13 @@ def test_the_page_runs_as_written(name, tmp_path):
 @pytest.mark.play
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("guide", [pytest.param(["modules"], marks=pytest.mark.ci, id="start"),
-                                   pytest.param(["modules", "role", "review", "recipes"], id="all")])
+                                   pytest.param(["modules", "role", "review"], id="all")])
 def test_the_guide_runs_as_written(guide, tmp_path):
-    names = ["README.md", *(f"docs/guide/{name}.md" for name in guide)]
-    pages = "".join((TOP / name).read_text(encoding="utf-8") for name in names)
-    wrong = wrong_outputs(f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh -->\n{pages}", tmp_path)
+    readme = (TOP / "README.md").read_text(encoding="utf-8")
+    undone = '<!-- setup: test -z "$(ip netns exec node2 iptables-save | grep KUBE-)" -->\n'
+    pages = "".join((TOP / f"docs/guide/{name}.md").read_text(encoding="utf-8") for name in guide)
+    nodes = f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh -->\n"
+    wrong = wrong_outputs(nodes + readme + undone + pages, tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
@@ -72,7 +78,14 @@ def test_the_exit_codes_of_the_guide(tmp_path):
 
 def test_each_page_with_marked_blocks_is_listed():
     marked = {path.name for path in (TOP / "docs").glob("*.md") if blocks_of(path.read_text(encoding="utf-8"))}
-    assert marked == set(PAGES)
+    assert marked == {*PAGES, *LAB_PAGES} - {"guide/recipes.md"}
+
+
+@pytest.mark.parametrize("name", ["guide/recipes.md", "troubleshooting.md"])
+def test_each_recipe_and_each_symptom_has_a_test(name):
+    tests = (TOP / "tests/lab" / LAB_PAGES[name]).read_text(encoding="utf-8")
+    headings = re.findall(r"(?m)^## (.*)", (TOP / "docs" / name).read_text(encoding="utf-8"))
+    assert headings and [heading for heading in headings if f'"{heading}"' not in tests] == []
 
 
 @pytest.mark.parametrize(("expected", "is_right"), [
