@@ -117,7 +117,7 @@ def review(tmp_path, monkeypatch):
         yield run
 
 
-@pytest.mark.sampled(every=25)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(50))
 def test_a_harmless_history_passes(review, seed):
     base, change, events = pull_request(seed)

@@ -118,6 +118,8 @@ def test_each_pool_has_a_client_and_a_pod_that_cannot_connect_is_replaced(site):
     assert {trial.source: trial.has_worked for trial in order.trials} == {"10.244.1.11": True, "10.244.1.130": True}
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("old", "new", "is_undone"), [((1, 2), (1, 2, 3), True), ((1, 3), (3,), True),
                                                        ((1, 3), (1, 2, 3), False)])
 def test_only_more_failures_undo_a_write_also_at_a_new_address(site, old, new, is_undone):
@@ -155,6 +157,8 @@ def test_the_port_of_ansible_gets_no_search(site):
     assert [trial.before.worked for trial in before(site, WEB, login_ports=[8080]).trials] == [1]
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("is_cut", [False, True])
 @pytest.mark.parametrize("is_new", [False, True], ids=["spare", "new pod"])
 def test_another_pod_takes_the_place_of_a_source_that_has_ended(site, is_cut, is_new):
@@ -175,6 +179,8 @@ def test_another_pod_takes_the_place_of_a_source_that_has_ended(site, is_cut, is
     assert ("10.244.1.5 on node1" in problem, "1 works" in summary) == (is_cut, not is_cut), (problem, summary)
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("old", "new", "is_undone"), [(0, 2, True), (3, 2, True), (2, 2, False), (2, 0, False)])
 def test_a_dns_server_that_has_answered_and_only_says_servfail_is_broken(site, old, new, is_undone):
     code = [old]

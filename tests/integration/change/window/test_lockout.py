@@ -48,6 +48,8 @@ def answers(host, address, seconds=0.5):
         return client.connect_ex((address, 22)) == 0
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("objects", "is_lost"), [
     (git(ADDRESSES[0], "10.244.1.10"), True), (git(ADDRESSES[1], "fd00:244::10"), True), (git(ADDRESSES[0]), True),
@@ -98,6 +100,8 @@ def taken_ports(host, **options):
             for port in change.get("host_ports", ["another loss"])}
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("pod", ["10.244.1.10", "10.244.1.11"])
 def test_to_restore_the_last_run_takes_no_port_but_a_new_address_does(host, mode, pod):

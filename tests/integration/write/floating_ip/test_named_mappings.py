@@ -52,6 +52,8 @@ def test_the_rules_are_those_of_the_annotation(run):
     assert result["pods"] == [OLD] and not result["changed"] and not result.get("failed")
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("objects", "pods", "warns"), [
     ([MOVED, STRANGER], [NEW], False), ([MOVED, with_endpoint(OLD)], [NEW], False),
     ([with_endpoint(NEW)], [NEW], False), ([running_pod("mail/smtp-0", "node2", NEW), STRANGER], [], False),
@@ -86,6 +88,8 @@ def bridged_pod(host, address):
         host.ip("link", "del", link)
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=4)
 @pytest.mark.seeded
 @pytest.mark.parametrize("seed", range(sample_size(8, 60)))
 def test_no_export_takes_the_floating_ip_from_a_running_pod_and_no_complete_one_is_refused(run, nft_node, seed):
@@ -168,6 +172,8 @@ def test_the_agent_restores_what_the_controller_has_looked_up(run, nft_node, tmp
     assert f"--to-destination {OLD}" in nft_node.save("ipv4")
 
 
+@pytest.mark.ci
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("objects", "endpoint", "text"), [
     ([MOVED, STRANGER], "mail/smtp-0", f"has {NEW}, and hr/payroll has {OLD}"), ([MOVED], "our mail", "no pod has"),
     ([with_endpoint(NEW)], "mail/smtp-0", f"has {NEW}"), ([STRANGER], "mail/smtp-0", "hr/payroll has"),
