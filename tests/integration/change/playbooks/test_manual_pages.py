@@ -52,7 +52,7 @@ def test_the_guide_runs_as_written(guide, tmp_path):
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 @pytest.mark.timeout(1800)
 def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
     environment = {**os.environ, "TMPDIR": str(tmp_path)}
