@@ -96,6 +96,10 @@ def _contradiction(state, probe, answer):
     return f"the server saw {saw}" if saw and probe["answered"] and seen != set(saw) else ""
 
 
+def _names_cause(state, text):
+    return all(re.search(pattern, text) for pattern in CAUSES[state])
+
+
 def _verify(folder):
     """Return the run of ``verify`` on the files in ``saves``, and all findings."""
     (folder / "inventory.yml").write_text("all: {}\n")
@@ -130,9 +134,10 @@ def test_the_cause_is_named(state, tmp_path):
     labels = ("Cause", "Warning", "Fix", "Check") if state in OPEN else ("Cause", "Warning", "Fix")
     lines = [f"{label} {text}" for probe, answer, _text in _explain_probes(state, tmp_path / "saves")
              if not probe["answered"] for label, text in answer.details if label in labels]
-    run, _findings = _verify(tmp_path)
-    texts = ["\n".join(lines), " ".join(run.stdout.rpartition("PLAY RECAP")[2].split())]
-    assert any(all(re.search(pattern, text) for pattern in CAUSES[state]) for text in texts), "\n\n".join(texts)
+    if not _names_cause(state, "\n".join(lines)):
+        run, _findings = _verify(tmp_path)
+        summary = " ".join(run.stdout.rpartition("PLAY RECAP")[2].split())
+        assert _names_cause(state, summary), "\n".join([*lines, "", summary])
 
 
 @pytest.mark.slow

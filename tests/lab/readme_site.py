@@ -199,5 +199,5 @@ class ReadmeSite(Lab):
             self.wait_for_reply(f"server{server}", f"pod{number}", "10.96.0.81", 80)
 
     def rules(self, name: str) -> str:
-        """Return the IPv4 rules of a node that belong to kube-proxy or Calico."""
-        return "\n".join(re.findall(r"(?m)^-A .*(?:KUBE-|cali-).*", self.network[name].save("ipv4")))
+        """Return the IPv4 rules of a node that belong to kube-proxy or Calico. The kubelet shares KUBE-FIREWALL."""
+        return "\n".join(re.findall(r"(?m)^-A (?!.*KUBE-FIREWALL).*(?:KUBE-|cali-).*", self.network[name].save("ipv4")))

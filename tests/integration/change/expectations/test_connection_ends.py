@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from contextlib import ExitStack
 from itertools import count
@@ -192,8 +193,8 @@ def test_a_table_that_cannot_be_read_may_drop_a_new_endpoint(site, monkeypatch):
     assert "nft cannot list the table inet site" in site.text
 
 
-def test_the_first_output_of_the_readme(site):
+def test_the_loss_in_the_readme(site):
     site.write(ranges=["10.96.0.0/12"])
     assert all(site.connects(site.client, CLUSTER_IP, 80) for _number in range(3))
     site.review(ranges=["10.96.0.0/12"], pods=["10.100.0.10"])
-    assert site.lines == (TOP / "README.md").read_text().partition("```text\n")[2].partition("```")[0].splitlines()
+    assert site.lines == re.search(r"```text\n(LOSS[^`]*)", (TOP / "README.md").read_text())[1].splitlines()

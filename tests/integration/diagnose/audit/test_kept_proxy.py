@@ -65,8 +65,7 @@ def test_differing_rules_of_calico_name_the_address_and_the_fix(site):
     assert FLOATING[4] in run.flat.partition("affects: ")[2]
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize("drop", ["blocked range", "policy"])
+@pytest.mark.parametrize("drop", [pytest.param("blocked range", marks=pytest.mark.ci), "policy"])
 def test_explain_names_the_missing_rule_before_a_catch_all_drop(site, drop):
     flush_services(site)
     source = pods(1)[0]
