@@ -32,6 +32,7 @@ from ..plugin_utils.common.cluster.sources import find_on_controller, load_clust
 from ..plugin_utils.common.files import write_private
 from ..plugin_utils.common.report.output import print_report, show
 from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
+from ..plugin_utils.common.runtime.delegation import as_delegate
 from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
@@ -78,7 +79,10 @@ class ActionModule(ActionBase):
         try:
             with no_garbage_collection(), tracebacks_to(Display().vvv):
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
-                result = self._read(progress, options["read"], options["cluster"]) if options["read"] else {}
+                result: dict[str, Any] = {}
+                if options["read"]:
+                    with as_delegate(self, Variables.of_task(self, self._variables)):
+                        result = self._read(progress, options["read"], options["cluster"])
                 unread = progress.advance(self._host_of, self._params_of) or progress.watch(self._host_of, _show)
                 if not unread:
                     progress.follow_sightings()

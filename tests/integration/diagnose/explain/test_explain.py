@@ -194,7 +194,10 @@ def _write_inventory(hosts: Hosts, tmp_path: Path) -> None:
 
 def test_the_playbook_with_live_nodes(hosts: Hosts, tmp_path: Path) -> None:
     _write_inventory(hosts, tmp_path)
-    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True).ok()
+    # Like ansible_host: "{{ inventory_hostname }}.example.org". Ansible evaluates that with the delegating host.
+    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True,
+                       ansible_netns_name="{{ namespaces[inventory_hostname] }}",
+                       namespaces={f"host{number}": hosts[f"node{number}"].name for number in NUMBERS}).ok()
     _check(run.flat, "Answer: Yes.", "That agrees", "The variable destination is not used, because service is set")
     assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 6, False)
 
