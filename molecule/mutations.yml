@@ -242,11 +242,12 @@
   file: playbooks/apply.yml
   old: "query('nodenet_variable', 'fleet_batch_sizes')[0]"
   new: "'100%'"
-- what: Nodes with the same changes do not share a line
-  scenario: fleet
+- what: Nodes with the same changes do not share a group
+  tests: tests/unit/plugin_utils/report/test_report.py
+  test: test_hosts_with_equal_changes_share_a_line
   file: plugins/plugin_utils/common/report/groups.py
   old: "return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()"
-  new: "return str(id(modules))"
+  new: "return __import__('uuid').uuid4().hex"
 - what: Changes of the cluster are ignored after the first update
   scenario: follow
   file: plugins/module_utils/agent/follow/updater.py
