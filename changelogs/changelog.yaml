@@ -1431,6 +1431,9 @@ releases:
         - Change windows - the workflow for AWX in the manual ends with a job that
           fails after a rollback. Add that job to your workflow, or a failed window
           stays green.
+        - Diagnosis (explain) - If ``ansible_host`` or another setting of the connection
+          was computed from ``inventory_hostname``, it read the first host in place
+          of each other node.
         - Diagnosis - Advice named a BGPConfiguration that the cluster did not have.
         - Diagnosis - An audit did not warn about a stopped follower beside kube-proxy.
         - Diagnosis - An audit reported a difference if kube-proxy had put its jumps
@@ -1528,6 +1531,7 @@ releases:
     fragments:
       - 0.12.0.yml
       - awx-and-gitlab.yml
+      - explain.yml
       - journal.yml
       - kept-proxy.yml
       - manual.yml

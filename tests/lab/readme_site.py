@@ -27,6 +27,7 @@ from lab.network import NUMBERS, node_address, server_address
 from lab.nodes import add_kubelet_chains, set_up_node
 from lab.pages import follow_blocks, section_of, type_commands
 from lab.proxy import KubeProxy
+from support.harness import preloading
 from support.harness.manual_page import blocks_of
 from support.harness.playbooks import PlaybookRun
 from support.harness.systemd_machine import systemd_machine
@@ -47,8 +48,7 @@ Type=notify
 ExecStart=/lib/systemd/systemd-journald
 StandardOutput=null
 """
-#: The nodes have no DNS names.
-_OF_LAB = {"ansible_pipelining": True, "ansible_host": "192.0.2.1{{ inventory_hostname[-1] }}"}
+_TABLES = ("raw", "mangle", "nat", "filter")
 
 
 class ReadmeSite(Lab):
@@ -59,6 +59,10 @@ class ReadmeSite(Lab):
 
     def _start_nodes(self, folder: Path, cleanup: ExitStack) -> None:
         self._folder = folder
+        # There are more than a hundred plays.
+        self.ctl.environment["ANSIBLE_GATHERING"] = "explicit"
+        if preloading.HAS_PATCHES:
+            self.ctl.environment["PYTHONPATH"] = str(preloading.SITE)
         self._power = {number: cleanup.enter_context(ExitStack()) for number in NUMBERS}
         cleanup.enter_context(run_server(self.network["client"], "outside", objects.SERVER_PORT))
         for namespace in ("shop", "mail"):
@@ -84,8 +88,12 @@ class ReadmeSite(Lab):
             self.api.put(service(name, namespace, clusterIP=f"10.96.0.{address}"),
                          endpoint_slice(server_address(number), name=name, service_name=name, namespace=namespace))
         self.exec("ctl", "bash", "-ec", f"rm -rf {SITE}; {readme.COMMANDS[0]}")
-        for name, text in {**readme.FILES, "group_vars/all.yml": yaml.safe_dump(_OF_LAB)}.items():
+        for name, text in readme.FILES.items():
             self.ctl.write(f"{SITE}/{name}", text)
+        self.set("group_vars/all.yml", ansible_pipelining=True, ansible_python_interpreter="/usr/bin/python3")
+        # The nodes have no DNS names.
+        for number in NUMBERS:
+            self.set(f"host_vars/node{number}/address.yml", ansible_host=node_address(number))
 
     def _erase_disk(self, number: int) -> None:
         disk = self._folder / f"node{number}.disk"
@@ -123,7 +131,7 @@ class ReadmeSite(Lab):
         network.exec("nft", "flush ruleset")
         if network.backend == "legacy":
             for family in ("ipv4", "ipv6"):
-                network.load(family, "".join(f"*{table}\nCOMMIT\n" for table in ("raw", "mangle", "nat", "filter")))
+                network.load(family, "".join(f"*{table}\nCOMMIT\n" for table in _TABLES), flush=True)
 
     def join(self, *numbers: int) -> None:
         """Create the Nodes."""
@@ -143,6 +151,14 @@ class ReadmeSite(Lab):
                      "--overrides", json.dumps({"spec": {"nodeName": f"node{address.split('.')[2]}"}}))
         self.kubectl("-n", namespace, "patch", "pod", name, "--subresource=status",
                      "-p", json.dumps({"status": {"phase": "Running", "podIP": address}}))
+
+    def start_smtp(self, number: int) -> None:
+        """End the pod mail/smtp-0, and create it on a node. That node's server answers for it."""
+        for other in NUMBERS:
+            self.network[f"server{other}"].ip("address", "flush", "to", f"10.244.{other}.30/32")
+        self.add(f"server{number}", f"address 10.244.{number}.30/32 dev eth0")
+        self.run_pod("mail", "smtp-0", f"10.244.{number}.30")
+        self.cleanup.callback(self.kubectl, "-n", "mail", "delete", "pod", "smtp-0", "--force", "--ignore-not-found")
 
     def change(self, host: str, command: str, undo: str) -> None:
         """Change the network of a host until the test ends."""

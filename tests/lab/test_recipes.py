@@ -59,10 +59,9 @@ def test_the_runbook(site):
 
 def test_move_a_floating_ip(calico_site):
     site, (file, export, output) = calico_site, recipe("Move a floating IP")
-    site.cleanup.callback(site.kubectl, "-n", "mail", "delete", "pod", "smtp-0", "--force")
     follow_blocks(site, [file])
     for number in (1, 2):
-        site.run_pod("mail", "smtp-0", f"10.244.{number}.10")
+        site.start_smtp(number)
         follow_blocks(site, [export])
         reviewed, _written = site.review_and_write()
         site.change("client", f"ip route replace 198.51.100.10 via {node_address(number)}",
@@ -180,14 +179,14 @@ def test_get_back_a_node_that_is_locked_out(site):
     [commands] = recipe("Get back a node that is locked out")
     log_in = f"ssh -o ControlPath=none -o ConnectTimeout=10 {readme.USER}@{node_address(1)} true"
     site.add_calico()
-    site.set("host_vars/node1.yml", calico_nat_floating_ip_mappings=[
+    site.set("host_vars/node1/test.yml", calico_nat_floating_ip_mappings=[
         {"external": node_address(1), "internal": "10.244.1.10"}])
     site.type(REVIEW.replace("--check", "-e 'nodenet_accept=*' -e node_probe_expectations=false"))
     site.boot(1)
     site.type(log_in).failed("Connection refused")
 
     site.on_console("node1", commands.text)
-    site.set("host_vars/node1.yml", calico_nat_floating_ip_mappings=[])
+    site.set("host_vars/node1/test.yml", calico_nat_floating_ip_mappings=[])
     site.accept(site.type(REVIEW).failed("LOSS - floating IP"))
     site.on_console("node1", commands.text.replace("-I", "-D"))
     site.type(log_in).ok()

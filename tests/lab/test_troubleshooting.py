@@ -26,7 +26,7 @@ from support.samples.builders import service
 
 VERIFY, PLAN = (UNDO.replace("rollback", name) for name in ("verify", "plan"))
 #: The inventory's expectation is from pods, which this server then sees with the addresses of their nodes.
-PARTNER = {"node_expect__partner": [{"from": "pods", "to": f"{OUTSIDE}:{SERVER_PORT}"}]}
+PARTNER = {"node_expect__partner": [{"from": "pods", "to": f"{OUTSIDE}:{SERVER_PORT}", "masqueraded": True}]}
 #: A harmless change of all nodes. :func:`has_change` finds it.
 CHANGE = {"kube_nat_masquerade_bit": 15}
 
@@ -121,7 +121,7 @@ def test_a_run_is_refused_for_a_loss_and_for_a_break(site):
 
 def test_a_refused_run_with_serial_lists_the_nodes_that_have_changed(written):
     written.set(**CHANGE)
-    written.set("host_vars/node2.yml", node_state="absent")
+    written.set("host_vars/node2/test.yml", node_state="absent")
     written.type("echo '  serial: 1' >>site.yml").ok()
     written.type(REVIEW.removesuffix("--check")).failed("changed node1", "refused node2")
     assert has_change(written, "node1")
@@ -206,12 +206,13 @@ def test_the_plan_no_longer_fits(written):
 
 
 def test_a_node_has_no_rules_after_a_reboot(site):
-    site.set("host_vars/node2.yml", node_persistence=False)
+    site.set("host_vars/node2/test.yml", node_persistence=False)
     site.set_up()
     for number in (1, 2):
         site.boot(number)
     journal = quoted("A node has no rules", "journalctl")
-    assert "kube_nat_chains" in site.on_console("node1", journal) and "No entries" in site.on_console("node2", journal)
+    assert "kube_nat_chains" in site.on_console("node1", journal)
+    assert not site.nodes["node2"].run("bash", "-c", journal).stdout
     assert site.rules("node1") and not site.rules("node2")
     site.type(EXPORT).ok()
     site.review_and_write()
@@ -286,13 +287,12 @@ def test_the_credentials_of_the_follower_are_refused(written):
 
 
 def test_a_floating_ip_keeps_the_address_of_an_old_pod(site):
-    site.cleanup.callback(site.kubectl, "-n", "mail", "delete", "pod", "smtp-0", "--force")
-    site.run_pod("mail", "smtp-0", "10.244.1.10")
+    site.start_smtp(1)
     site.add_calico()
     follow_blocks(site, blocks_of(section_of("guide/recipes.md", "Move a floating IP"))[:2])
     site.set_up()
     site.type(FOLLOW).ok()
-    site.run_pod("mail", "smtp-0", "10.244.2.10")
+    site.start_smtp(2)
     site.assert_follows(1, 2, server=2)
     assert "198.51.100.10" in site.rules("node1")
     site.ctl.write(f"{SITE}/group_vars/nodes/test.yml", quoted("The follower is outdated", "nodenet_follow"))
@@ -304,7 +304,7 @@ def test_a_floating_ip_keeps_the_address_of_an_old_pod(site):
 def test_a_node_is_unreachable_in_the_review(written):
     site = written
     site.set(**CHANGE)
-    site.set("host_vars/node2.yml", ansible_port=23)
+    site.set("host_vars/node2/test.yml", ansible_port=23)
     site.type(REVIEW).failed("node2")
     site.type(WRITE).failed()
     assert not has_change(site, "node1")
