@@ -17,4 +17,4 @@ ansible:
     destroy: ../shared/destroy.yml
 scenario:
   test_sequence: [destroy, create, prepare, check, converge, check, idempotence, verify,
-                  verify ../kube_nat/verify.yml, side_effect, side_effect ../kube_nat/remove.yml, destroy]
+                  side_effect, side_effect ../kube_nat/remove.yml, destroy]

@@ -8,3 +8,6 @@
       register: chains
       changed_when: false
       failed_when: "'table ip kube-proxy' not in chains.stdout or 'KUBE-SERVICES' in chains.stdout"
+
+- name: Test the services as in iptables mode
+  ansible.builtin.import_playbook: ../kube_nat/verify.yml

@@ -375,7 +375,7 @@ def test_the_messages_about_root_and_other_programs(site):
 def test_both_backends_have_rules(written):
     site = written
     site.on_console("node2", "iptables-legacy-save -t nat | iptables-nft-restore")
-    assert_message(site.type(REVIEW), "… both backends")
+    assert_message(site.type(REVIEW), "both iptables")
     follow_blocks(site, blocks_of(section_of("guide/recipes.md", "Remove all rules")))
     site.boot(2)
     site.review_and_write()
