@@ -134,5 +134,8 @@ def test_what_leaves_the_export_with_its_pods_is_still_a_loss(review, seed):
     items = [item for item in base.items if not item["metadata"]["name"].startswith("vpn")]
     hosts = {host: {**variables, "calico_nat_floating_ip_mappings": variables["calico_nat_floating_ip_mappings"][:2]}
              for host, variables in base.hosts.items()}
-    _plan, verdict = review(base, Revision(items, hosts), checks_pods=False)
+    plan, verdict = review(base, Revision(items, hosts), checks_pods=False)
+    [pod] = [mapping["internal"] for variables in base.hosts.values()
+             for mapping in variables["calico_nat_floating_ip_mappings"][2:]]
+    assert (f'"{pod}"' in json.dumps(plan.network)) == (not seed)
     assert {harm.subject for harm in verdict.refused} >= ({"shop/vpn"} if seed else {"shop/vpn", FIXED})
