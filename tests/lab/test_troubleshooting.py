@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Causes each symptom of docs/troubleshooting.md, does what its section says, and checks the outcome.
 
-Commands in the text of a section are taken from there. Hangs and a full disk need no action of the reader, and are
-tested in tests/integration/change.
+Commands in the text of a section are taken from there. These rows have no command, and are not caused here: hangs, a
+full disk, a review that cannot evaluate everything, a private copy that cannot be made, and a batch that is too slow.
 """
 
 from __future__ import annotations

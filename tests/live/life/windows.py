@@ -46,7 +46,7 @@ class Change(NamedTuple):
 
     @property
     def has_unchecked_move(self):
-        """roles/node/README.md, "Several plays and roles": a play knows only what earlier ones have written."""
+        """docs/plans.md, "Several plays and batches": a play knows only what earlier ones have written."""
         return self.two_plays and any(old == FIRST_HOST or (new == FIRST_HOST and address in self.old[new].floating)
                                       for address, (old, new, _pod) in self.moves.items())
 
@@ -224,7 +224,7 @@ class Windows:
         broken &= _losses(old_fleet, model.rules())
         broken |= {attempt for attempt in before if gone.get(attempt.destination, [""])[0] in written}
         if run.code:
-            # docs/runbook.md, "Events": a reboot restores the last-applied configuration.
+            # docs/troubleshooting.md, "Events": a reboot restores the last-applied configuration.
             if has_fault and fault.endswith("reboots"):
                 broken = {attempt for attempt in broken if first_node(attempt) != victim}
             # Its "Apply": confirmed nodes keep the new state, so a failure can stop a move halfway.
@@ -377,7 +377,7 @@ class Windows:
         model = self._model
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
-        # docs/runbook.md, "Select the run": a rollback stops rather than undo the later changes of a role.
+        # docs/rollback.md, "Select the run": a rollback stops rather than undo the later changes of a role.
         demand(not (run.code and nodes) or any(node.undo.later & node.undo.modules for node in nodes), 3,
                "the rollback has failed")
         for host, node in model.nodes.items():
