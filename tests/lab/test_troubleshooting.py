@@ -178,7 +178,7 @@ def test_a_cancelled_job_is_undone(written):
     assert all(words in result(site) for words in ("Incomplete", "interrupted", f"_run={armed['run_id']}"))
     assert armed["run_id"] in (site.ctl.folder / "ctl-job.log").read_text()
     assert armed["run_id"] in follow_blocks(site, [status])[0].stdout
-    site.type(WRITE).failed(armed["run_id"], armed["deadline"])
+    site.type(WRITE).failed(armed["run_id"], armed["deadline"], "metal.nodenet.rollback", "state=confirmed")
     site.type(f"RUN={armed['run_id']}; {undo.text}").ok()
     assert not has_change(site, "node1") and not has_change(site, "node2")
     site.assert_services_work()
