@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
 from support.harness.node import Node, node
 from support.harness.playbooks import PlaybookRun, changed, failure, run_plays
 from support.samples.builders import endpoint_slice, service
+from support.samples.exports import exported, listed, services
 
 SNAPSHOT, MODULE = "metal.nodenet.cluster_snapshot", "metal.nodenet.kube_nat_chains"
 RUN_MODULE = {MODULE: {"cluster": "{{ snapshot.path }}", "node_name": "node-1"}}
@@ -29,20 +30,6 @@ POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": 
 def nodes() -> Iterator[dict[str, Node]]:
     with node("nft") as one, node("nft") as two:
         yield {"node-1": one, "node-2": two}
-
-
-def services(count: int, start: int = 0) -> list[dict[str, Any]]:
-    return [service(f"web-{number}", clusterIP=f"10.96.{number >> 8 & 255}.{number & 255}")
-            for number in range(start, start + count)]
-
-
-def listed(*items: Any) -> bytes:
-    return json.dumps({"apiVersion": "v1", "kind": "List", "items": items}).encode()
-
-
-def exported(count: int, *items: Any) -> bytes:
-    """Return a file with this number of services, and with an EndpointSlice, which every cluster has."""
-    return listed(*services(count), endpoint_slice("10.244.1.5"), *items)
 
 
 def snapshot(**arguments: Any) -> dict[str, Any]:

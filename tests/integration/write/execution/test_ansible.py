@@ -25,14 +25,8 @@ from support.harness import playbooks
 from support.harness.node import Node
 from support.harness.playbooks import PlaybookRun, failure, run_plays
 from support.samples.builders import endpoint_slice, service
+from support.samples.exports import CLUSTER, OBJECTS
 
-OBJECTS = [
-    {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"},
-     "spec": {"podCIDRs": ["10.244.1.0/24", "fd00:10:244:1::/64"]}},
-    service(),
-    endpoint_slice("10.244.1.5", "10.244.2.5"),
-]
-CLUSTER = {"apiVersion": "v1", "kind": "List", "items": OBJECTS}
 MODULE = "metal.nodenet.kube_nat_chains"
 
 

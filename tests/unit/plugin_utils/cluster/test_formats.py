@@ -15,15 +15,8 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
-from support.samples.builders import endpoint_slice, service
-
-OBJECTS = [
-    {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"},
-     "spec": {"podCIDRs": ["10.244.1.0/24", "fd00:10:244:1::/64"]}},
-    service(),
-    endpoint_slice("10.244.1.5", "10.244.2.5"),
-]
-CLUSTER = {"apiVersion": "v1", "kind": "List", "items": OBJECTS}
+from support.samples.builders import service
+from support.samples.exports import CLUSTER, OBJECTS
 
 
 def as_json(objects: dict[str, Any]) -> bytes:

@@ -6,12 +6,10 @@
 from __future__ import annotations
 
 import gzip
-import json
 import os
 import re
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from ansible.errors import AnsibleActionFail
@@ -21,23 +19,10 @@ from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.action.cluster_snapshot import ActionModule
 from support.samples.builders import endpoint_slice, service
+from support.samples.exports import exported, listed, services
 
 POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "pods"},
         "spec": {"cidr": "10.96.0.0/16"}}
-
-
-def services(count: int, start: int = 0) -> list[dict[str, Any]]:
-    return [service(f"web-{number}", clusterIP=f"10.96.{number >> 8 & 255}.{number & 255}")
-            for number in range(start, start + count)]
-
-
-def listed(*items: Any) -> bytes:
-    return json.dumps({"apiVersion": "v1", "kind": "List", "items": items}).encode()
-
-
-def exported(count: int, *items: Any) -> bytes:
-    """Return a file with this number of services, and with an EndpointSlice, which every cluster has."""
-    return listed(*services(count), endpoint_slice("10.244.1.5"), *items)
 
 
 def run(arguments, check=False):
