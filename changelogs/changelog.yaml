@@ -1404,6 +1404,9 @@ releases:
         - Change windows - A run that only stores newer objects no longer takes away
           the rollback of the last change.
         - Change windows - A stale pin is reported as refused, in the role as in ``apply``.
+        - Change windows - An address or a rule that appears on a node during its
+          review no longer puts a loss under the wrong edit. The link-local address
+          of a starting pod was enough.
         - Change windows - An expectation counted as met although a floating IP had
           taken the cluster IP of its Service.
         - Change windows - Expectations were traced with the new sysctls although
@@ -1531,6 +1534,7 @@ releases:
     fragments:
       - 0.12.0.yml
       - awx-and-gitlab.yml
+      - causes.yml
       - explain.yml
       - journal.yml
       - kept-proxy.yml

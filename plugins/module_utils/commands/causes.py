@@ -37,7 +37,7 @@ from ..trace.compare.traffic import row_key
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
-from .joint_plans import ModuleRun, begin_whole_run, entries_in, plans_on
+from .joint_plans import ModuleRun, entries_in, plans_on
 from .patches import DRIFT, OBJECTS, OPTION, STATE, UNRECORDED, ModuleHistory, Patch, in_order
 
 #: After so many seconds, no effect gets a cause.
@@ -113,8 +113,8 @@ class _Search:
         if "first_services" in self.result:
             return
         patches = in_order(histories)
-        # This reads the node again, and on a followed node also the objects that fit these rules.
-        again = begin_whole_run([patch.run for patch in patches])
+        # On a node that is read again, each new address would look like the effect of an edit.
+        again = self._whole.without_plans()
         first = [change.before for change in again.changes]
         planned = list(self._plan(again, patches))
         self.result["stray_rules"] = _stray_rules(first, planned)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ..netfilter.kernel.backend import IptablesTools, backends_to_read, find_tools
+from ..netfilter.kernel.backend import AUTO, IptablesTools, backends_to_read, find_tools
 from ..netfilter.kernel.borrowed_tools import BorrowedTools
 from ..netfilter.kernel.embedded_proxy import runs_proxy
 from ..netfilter.kernel.fingerprint import current_generation
@@ -43,20 +43,26 @@ class KernelState(NodeState):
         """``read_only``: nothing will be written, so the commands of kube-proxy and Felix may read the node."""
         super().__init__()
         self._lock_timeout, self._read_only = lock_timeout, read_only
-        self._assumed: dict[str, list[str]] = {}
+        #: What earlier runs have left: by family and backend, and by family and name with the generation.
+        self._assumed_dumps: dict[str, dict[str, Dump]] = {}
+        self._assumed_tables: dict[tuple[str, str], tuple[int, NftTable | None]] = {}
 
     def assume_rules(self, tools: IptablesTools, backend: str, tables: Tables) -> None:
         """Use the iptables rules that an earlier run has left, instead of reading the family."""
-        self._assumed.setdefault(tools.family, []).append(backend)
-        self._parts.update({("tools", tools.family): tools, ("dump", tools.family, backend): Dump.of_tables(tables)})
+        self._parts["tools", tools.family] = tools
+        self._assumed_dumps.setdefault(tools.family, {})[backend] = Dump.of_tables(tables)
 
     def assume_table(self, family: str, name: str, table: NftTable | None, generation: int) -> None:
         """Use the table that an earlier run has left, unless nftables has changed since."""
-        self._parts["left", family, name] = generation, table
+        self._assumed_tables[family, name] = generation, table
+
+    def dumps(self, family: str, requested: str = AUTO) -> dict[str, Dump]:
+        """Return the iptables rules by backend. ``requested``: a backend to read even if it has no rules."""
+        return dict(self._assumed_dumps.get(family) or super().dumps(family, requested))
 
     def table(self, family: str, name: str) -> NftTable | None:
         """Return an nftables table; None if it does not exist."""
-        left: tuple[int, NftTable | None] | None = self._parts.get(("left", family, name))
+        left = self._assumed_tables.get((family, name))
         return left[1] if left and left[0] == self.generation() else super().table(family, name)
 
     def has_listed(self, family: str, name: str) -> bool:
@@ -83,7 +89,7 @@ class KernelState(NodeState):
 
     def unportable_sets(self, family: str, name: str) -> list[Fields]:
         """Return the sets of an nftables table that crash older versions of nft, unless an earlier run has looked."""
-        left = self._parts.get(("left", family, name))
+        left = self._assumed_tables.get((family, name))
         if left and left[0] == self.generation():
             return []
         return self._once(("unportable", family, name), lambda: unportable_sets(NFT_FAMILIES[family], name))
@@ -111,7 +117,7 @@ class KernelState(NodeState):
         return self.run_nft_list(family, name)
 
     def _backends(self, tools: IptablesTools, requested: str) -> Sequence[str]:
-        return self._assumed.get(tools.family) or backends_to_read(tools, requested)
+        return backends_to_read(tools, requested)
 
     def _find_tools(self, family: str) -> IptablesTools:
         return (self._borrowed().iptables if self._read_only else find_tools)(family, self._lock_timeout)

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from copy import copy
 
 from ..netfilter.model import CurrentSet
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
@@ -27,6 +28,14 @@ class PlannedState(CheckModeState):
         self.planned_tables: dict[tuple[str, str], NftTable] = {}
         #: By name. None stands for a set that a plan removes.
         self.planned_sets: dict[str, CurrentSet | None] = {}
+
+    def without_plans(self) -> PlannedState:
+        """Return the state before the first plan. It has all that was read so far, so the node is the same."""
+        state = PlannedState()
+        state._parts, state._locks = dict(self._parts), dict(self._locks)
+        # Modules add to some facts when they plan.
+        state.facts = {key: copy(value) for key, value in self.facts.items()}
+        return state
 
     def sets(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
         """Return those of these ipsets that exist."""
@@ -82,6 +91,13 @@ class WholeRun(JointChange):
         #: The state on which the next module must plan.
         self.node = node
         super().__init__(self.node, tables)
+
+    def without_plans(self) -> WholeRun:
+        """Return a run for other plans that starts from the same rules, addresses and objects."""
+        run = copy(self)
+        run.node = run._node = self.node.without_plans()
+        run.changes, run._plans = [RulesChange(change.before, change.before) for change in self.changes], []
+        return run
 
     def add(self, plan: DataplanePlan) -> None:
         """Add a plan that was made for ``node``."""
