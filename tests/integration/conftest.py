@@ -65,7 +65,6 @@ def routing(request):
 def tracer() -> Iterator[Tracer]:
     """A node with the interfaces of ``INTERFACES``, connected to a network."""
     with node() as one, node() as network:
-        one.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0")
         for name, addresses in INTERFACES.items():
             one.add_interface(name, addresses)
         tracer = Tracer(one, list(INTERFACES), "eth1", network)

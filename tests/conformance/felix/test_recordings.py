@@ -118,8 +118,7 @@ def felix_node(recording: Recording) -> Iterator[Node]:
 def recorded_node(interfaces: dict[str, list[str]]) -> Iterator[Node]:
     """Create a node with these interfaces and their addresses."""
     with node("nft") as one:
-        # Link-local addresses depend on the MAC addresses. Without this, they appear a second later.
-        one.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0")
+        # Link-local addresses depend on the MAC addresses.
         for name, addresses in interfaces.items():
             mac = f"02:00:00:{sum(name.encode()) % 256:02x}:00:0"
             one.ip("link", "add", name, "address", mac + "0", "type", "veth",

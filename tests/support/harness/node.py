@@ -22,8 +22,9 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
@@ -32,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.harness.ansible_versions import patch_module_args
 from support.harness.preloading import import_package
+from support.harness.waiting import wait_until
 
 _CLONE_NEWNET = 0x40000000
 _COUNTERS = re.compile(r"\[\d+:\d+\]")
@@ -42,6 +44,8 @@ _DISPLAYED = re.compile(r"\[WARNING]: ([^\n\x1b]*)")
 LOCK = ("-w", "30")
 
 Result = dict[str, Any]
+T = TypeVar("T")
+_IPV6_SETTINGS = Path("/proc/sys/net/ipv6/conf")
 
 # Each module runs in a fork of this process, and would repeat this work: a fifth of its time.
 result_cache._code_version()
@@ -67,6 +71,8 @@ class Node:
         """Create the namespace. After :meth:`close`, this simulates a reboot."""
         _run(["ip", "netns", "add", self.name])
         self.ip("link", "set", "lo", "up")
+        # With duplicate address detection, a link-local address would appear a second or two into the test.
+        self._in_namespace(lambda: (_IPV6_SETTINGS / "default/accept_dad").write_text("0"))
 
     def close(self) -> None:
         """Delete the namespace."""
@@ -88,11 +94,13 @@ class Node:
                               capture_output=True, check=False).returncode
 
     def add_interface(self, name: str, addresses: Sequence[str]) -> None:
-        """Add an interface with these addresses, such as ``192.0.2.11/24``."""
+        """Add an interface with these addresses, such as ``192.0.2.11/24``, and wait for its link-local one."""
         commands = [f"link add {name} type veth peer name {name}-far", f"link set {name}-far up",
                     *(f"addr add {address} dev {name} {'nodad' if ':' in address else ''}" for address in addresses),
                     f"link set {name} up"]
         _run(["ip", "-n", self.name, "-batch", "-"], "\n".join(commands))
+        self._in_namespace(lambda: wait_until(lambda: _is_settled(name) and _is_settled(f"{name}-far"),
+                                              f"{name} has its link-local address"))
 
     def tool(self, family: str, what: str = "") -> str:
         """Return the name of a tool, such as ``iptables-nft-save``."""
@@ -182,10 +190,10 @@ class Node:
         """Return a socket of the namespace."""
         return self._in_namespace(lambda: socket.socket(family, kind))
 
-    def _in_namespace(self, create: Callable[[], socket.socket]) -> socket.socket:
-        def run() -> socket.socket:
+    def _in_namespace(self, action: Callable[[], T]) -> T:
+        def run() -> T:
             enter_namespace(self.name)
-            return create()
+            return action()
 
         # Only the thread changes its namespace.
         with ThreadPoolExecutor(1) as pool:
@@ -255,6 +263,16 @@ def enter_namespace(name: str) -> None:
     with open(f"/run/netns/{name}", "rb") as namespace:
         if libc.setns(namespace.fileno(), _CLONE_NEWNET) != 0:
             raise OSError(ctypes.get_errno(), f"setns {name}")
+
+
+def _is_settled(link: str) -> bool:
+    """Return whether a link of this thread's namespace has a route to its link-local address, or will get none."""
+    settings = _IPV6_SETTINGS / link
+    if any((settings / name).read_text().strip() == "1" for name in ("disable_ipv6", "addr_gen_mode")):
+        return True
+    # The address with its prefix length in hexadecimal, and at the end the link. fe80:: itself is for anycast.
+    own_route = rf"^fe80(?!0{{28}})\w+ 80 .* {re.escape(link)}$"
+    return bool(re.search(own_route, Path("/proc/thread-self/net/ipv6_route").read_text(), re.MULTILINE))
 
 
 def _run(argv: Sequence[str], text: str | None = None) -> str:

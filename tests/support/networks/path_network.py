@@ -24,7 +24,7 @@ HOST_PORTS, NODE_PORTS, POD_PORT, FAR_PORT = (22, 9100, 31999), range(30080, 300
 #: The cluster IP that a DNS cache can have.
 CACHED = "10.96.0.24"
 _SYSCTLS = ("cd /proc/sys/net; echo 1 | tee ipv4/ip_forward ipv6/conf/all/forwarding bridge/bridge-nf-call-ip*;"
-            "echo 0 | tee ipv4/conf/*/rp_filter ipv6/conf/*/accept_dad ipv4/conf/*/send_redirects")
+            "echo 0 | tee ipv4/conf/*/rp_filter ipv4/conf/*/send_redirects")
 
 
 def _ufw(host, opened):

@@ -31,7 +31,7 @@ CILIUM_LINKS = ("ip link add cilium_host up type bridge; ip link add lxc0 up typ
                 "ip link set lxc1 up")
 #: Name, VNI and port.
 _TUNNELS = {FLANNEL: ("flannel.1", 1, 8472), CALICO: ("vxlan.calico", 4096, 4789)}
-_SYSCTLS = ("net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0",
+_SYSCTLS = ("net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1",
             "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1",
             "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0")
 

@@ -80,7 +80,7 @@ class WindowNetwork:
                       for name in ("router", "outside", "neighbour", "storage", *nodes, *pods_on(nodes))}
         for name, host in self.hosts.items():
             forwards = int(name == "router" or name in nodes)
-            host.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0", f"net.ipv4.ip_forward={forwards}",
+            host.exec("sysctl", "-qw", f"net.ipv4.ip_forward={forwards}",
                       f"net.ipv6.conf.all.forwarding={forwards}", "net.ipv6.conf.default.accept_redirects=0",
                       *(f"net.ipv4.conf.{link}.{key}=0" for link in ("all", "default")
                         for key in ("rp_filter", "accept_redirects")))

@@ -98,7 +98,7 @@ class WiredNode:
         self.hosts = {HOST: self.node, **{one: stack.enter_context(node()) for one in (OUTSIDE, NODE2, *pods)}}
         for host in self.hosts.values():
             # With SYN cookies, servers keep nothing of connections that fail.
-            host.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0", "net.ipv4.tcp_syncookies=2", *(
+            host.exec("sysctl", "-qw", "net.ipv4.tcp_syncookies=2", *(
                 f"net.{name.format(scope)}=0" for scope in ("all", "default") for name in (
                     "ipv4.conf.{}.rp_filter", "ipv4.conf.{}.accept_redirects", "ipv6.conf.{}.accept_redirects",
                     "ipv4.conf.{}.forwarding")))

@@ -50,8 +50,7 @@ class Site:
         self.node.ip("link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", self.client.name)
         clients = ["192.0.2.2", "2001:db8::2", *(prefix + "2" for prefix in PREFIXES)]
         for host, addresses in ((self.node, [*PUBLIC, *filter(None, self.private)]), (self.client, clients)):
-            # Without a checked link-local address, the first neighbour solicitation would have to be repeated.
-            host.exec("sysctl", "-qw", "net.ipv6.conf.eth0.accept_dad=0", "net.ipv4.conf.eth0.promote_secondaries=1")
+            host.exec("sysctl", "-qw", "net.ipv4.conf.eth0.promote_secondaries=1")
             host.exec("ip", "-batch", "-", text="".join(
                 f"addr add {' '.join(on_link(address))} dev eth0\n" for address in addresses) + "link set eth0 up\n")
         for address, family in zip(ENDPOINTS, (socket.AF_INET, socket.AF_INET6)):
