@@ -200,7 +200,9 @@ def test_saved_objects_count_although_they_lack_an_optional_kind(make_site):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["apply", "role"])
-def test_a_plan_shows_only_options_and_outlasts_moving_pods(make_site, tmp_path, way):
+def test_a_plan_shows_only_options_and_outlasts_moving_pods(nft_agent, make_site, tmp_path, way):
+    # As on each followed node. Otherwise the plan would show its installation.
+    assert nft_agent.install()["changed"]
     site = make_site()
     fleet = Fleet(tmp_path, {"node-1": site.node}, node_cluster="export.json", node_name="node-1", nodenet_dir="out",
                   node_prerequisites=False, persistence_units="never", kube_nat_layout="1.36", node_refuse=["losses"],

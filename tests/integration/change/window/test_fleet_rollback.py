@@ -199,5 +199,6 @@ def test_a_rollback_warns_only_about_the_owner_of_its_rules(nft_agent, tmp_path,
         nft_agent.guard("confirmed", "run-1")
     with running(program, nft_agent.node, tmp_path):
         result = nft_agent.guard("rolled_back", "run-1", undo_confirmed=True)
-    assert result["restored"]
+    # The owner keeps its rules. Only a confirmed run has also stored a configuration.
+    assert (bool(result["not_restored"]), bool(result["restored"])) == (warns, is_confirmed or not warns)
     assert (f"{program} is running" in str(result.get("warnings"))) == warns
