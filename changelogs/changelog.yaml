@@ -1468,6 +1468,8 @@ releases:
           it from the project that has the merge request. The job preview compares
           with the target of the request, not always with the default branch. To get
           these jobs, move your CI files away and run ``molecule_init`` again.
+        - Node agent - Healing removes the temporary file of a rollback that was killed
+          in its first write.
         - Roles (review) - the manual says that the pin, the guard and the rollback
           cover only the collection's roles, and no other roles or tasks of the same
           playbook.
@@ -1536,6 +1538,7 @@ releases:
       - awx-and-gitlab.yml
       - causes.yml
       - explain.yml
+      - heal.yml
       - journal.yml
       - kept-proxy.yml
       - manual.yml

@@ -104,13 +104,16 @@ class StateDir:
         except OSError as error:
             raise StateError(f"state_dir: {self.file(folder)} cannot be read: {error.strerror}") from None
 
+    def unfinished(self, folder: str) -> list[str]:
+        """Return the names of the temporary files in a folder; none if it cannot be read."""
+        try:
+            return [name for name in os.listdir(self.file(folder)) if name.startswith(_TEMPORARY)]
+        except OSError:
+            return []
+
     def remove_unfinished(self, folder: str) -> None:
         """Remove temporary files of killed processes. No other process may write to the folder meanwhile."""
-        try:
-            names = [name for name in os.listdir(self.file(folder)) if name.startswith(_TEMPORARY)]
-        except OSError:
-            return
-        for name in names:
+        for name in self.unfinished(folder):
             self.remove(folder, name)
 
     def read_json(self, *parts: str) -> dict[str, Any] | None:

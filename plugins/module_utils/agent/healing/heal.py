@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 
 from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_selectors
 from ...runtime_files import is_running, read_runtime_file, write_runtime_file
-from ...state_dir import APPLIED, FOLLOW, StateDir
+from ...state_dir import APPLIED, FOLLOW, GUARD, StateDir
 from .. import last_applied
 from ..commit_confirm import guard
 from ..last_applied import Configuration
@@ -60,8 +60,8 @@ def heal(state_dir: StateDir, log: Log) -> bool:
 
 def _finish(state_dir: StateDir, log: Log, reason: str) -> list[Configuration]:
     """End a guard or what was interrupted. Return the configurations that the node must have then."""
-    # The snapshot is the last file that a rollback removes.
-    if not guard.is_unfinished(state_dir) and not state_dir.exists(*guard.SNAPSHOT):
+    # The snapshot is the last file that a rollback removes. One that was killed at once has left only a temporary file.
+    if not (guard.is_unfinished(state_dir) or state_dir.exists(*guard.SNAPSHOT) or state_dir.unfinished(GUARD)):
         return list(last_applied.read_all(state_dir))
     from ..commit_confirm.rollback import finish, valid_configurations
 

@@ -211,6 +211,19 @@ def test_a_killed_rollback_of_a_confirmed_run_is_finished(nft_agent: Agent, part
     assert_no_guard_files(agent)
 
 
+def test_healing_removes_the_file_of_a_rollback_that_was_killed_in_its_first_write(nft_agent: Agent) -> None:
+    agent = nft_agent
+    agent.armed()
+    agent.node.module(module=calico_masq, **MASQ, **agent.options, guard="run-1")
+    agent.guard("confirmed", "run-1")
+    new = everything(agent.node)
+    (agent.folder / "guard/.new-killed").write_text('{"since":')
+    agent.ok("heal")
+    assert everything(agent.node) == new
+    assert_no_guard_files(agent)
+    assert agent.guard("rolled_back")["restored"]
+
+
 class Killed(Exception):
     """Simulates a kill before a step."""
 
