@@ -1413,6 +1413,8 @@ releases:
           tags had left out the prerequisites.
         - Change windows - For an expectation, a pod in the network of its node is
           found again if only an endpoint names it.
+        - Change windows - Healing removes the temporary file of a rollback that was
+          killed in its first write.
         - Change windows - In nftables mode, a review sees that an external IP on
           the node's address replaces a node port.
         - Change windows - It is a loss if a floating IP or a Service takes an address
@@ -1468,8 +1470,6 @@ releases:
           it from the project that has the merge request. The job preview compares
           with the target of the request, not always with the default branch. To get
           these jobs, move your CI files away and run ``molecule_init`` again.
-        - Node agent - Healing removes the temporary file of a rollback that was killed
-          in its first write.
         - Roles (review) - the manual says that the pin, the guard and the rollback
           cover only the collection's roles, and no other roles or tasks of the same
           playbook.
