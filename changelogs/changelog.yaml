@@ -1550,3 +1550,10 @@ releases:
       - verdicts.yml
       - whole-review.yml
     release_date: '2027-01-04'
+  0.13.0:
+    changes:
+      release_summary: Each pool, floating IP and blocked range has its effect, or
+        the collection says why not.
+    fragments:
+      - 0.13.0.yml
+    release_date: '2027-01-04'

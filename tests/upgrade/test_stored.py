@@ -271,7 +271,7 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False),
     ("19d0fe81", True, False), ("c1f9cd1b", True, False), ("cb0dff40", True, False), ("fd690330", True, False),
     ("2c935d63", True, False), ("51e9a74a", True, False), ("eea313b5", True, False), ("f81c4ed7", True, False),
-    ("05b6b2a1", True, False), ("e9595892", True, False)],
+    ("05b6b2a1", True, False), ("e9595892", True, False), ("9a0e7121", True, False)],
     indirect=["old"])
 def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
     old.guard("confirmed", "run-3")

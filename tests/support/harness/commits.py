@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 #: Tests of an upgrade under traffic start with this release.
-PREVIOUS_RELEASE = "e9595892"
+PREVIOUS_RELEASE = "9a0e7121"
 _TOP = Path(__file__).resolve().parents[3]
 
 
