@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..felix.address_names import address_names
-from ..kube_proxy.all_rules import read_all_rules
 from ..kube_proxy.iptables.chain_names import port_name_in
 from ..kube_proxy.nftables.current import known_addresses
 from ..kube_proxy.nftables.names import TABLE, service_in
@@ -17,6 +16,7 @@ from ..netfilter.errors import BackendError
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.nftables.model import NftTable
 from ..node_state.from_files import SavedState
+from ..reconcile.all_rules import read_all_rules
 from ..trace.compare.row_fields import traffic_of
 from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet

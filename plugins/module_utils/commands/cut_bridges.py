@@ -14,7 +14,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ..kube_proxy.all_rules import read_all_rules
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.namespaces import in_pods
@@ -22,6 +21,7 @@ from ..netfilter.kernel.routes import Link
 from ..netfilter.model import IPV4, IPV6
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.state import NodeState
+from ..reconcile.all_rules import read_all_rules
 from ..trace.evaluate.connection import place_of
 from ..trace.evaluate.path import End, trace
 from ..trace.model.packets import NEW, Packets

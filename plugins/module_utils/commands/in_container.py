@@ -20,9 +20,9 @@ from ..agent.healing.markers import MarkerCheck, find_markers
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import recorded_params
 from ..expectations.reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
-from ..kube_proxy.all_rules import read_all_rules
 from ..netfilter.rules.addresses import family_of
 from ..node_state.from_kernel import KernelState
+from ..reconcile.all_rules import read_all_rules
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..trace.compare.other_networks import service_on
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces

@@ -11,7 +11,6 @@ from typing import Any
 
 from ..diagnosis.cause import UNCERTAIN, Cause
 from ..diagnosis.drops import drop_of
-from ..kube_proxy.all_rules import missing_parts, read_all_rules
 from ..kube_proxy.nftables.names import TABLE
 from ..messages import printable, short_repr
 from ..netfilter.errors import NetfilterError
@@ -24,6 +23,7 @@ from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
 from ..node_state.state import NodeState
 from ..option_table import OptionTable, option
+from ..reconcile.all_rules import missing_parts, read_all_rules
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.evaluate.tracking import TCP

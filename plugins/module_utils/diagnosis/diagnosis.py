@@ -9,7 +9,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Any, TypeVar
 
 from ..finding import BROKEN, WARNING, Finding, merge_subjects
-from ..kube_proxy.all_rules import read_all_rules
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.module import options_for
 from ..kube_proxy.objects.cluster import Cluster
@@ -17,6 +16,7 @@ from ..kube_proxy.options import ProxyOptions
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import IPV6
 from ..node_state.state import NodeState
+from ..reconcile.all_rules import read_all_rules
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
 from ..trace.evaluate.rule_set import RuleSet

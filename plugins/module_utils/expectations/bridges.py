@@ -12,10 +12,10 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.namespaces import in_pods
 from ..netfilter.kernel.routes import Link
 from ..netfilter.rules.addresses import family_of
+from ..reconcile.family_rules import FamilyRules
 from ..trace.evaluate.forwarding import bridge_bypass
 from ..trace.model.ranges import Ranges, contains, intersect, subtract, union
 from ..trace.model.values import address_number, network_ranges
-from .node_rules import FamilyRules
 from .results import Fate, Way
 
 

@@ -19,6 +19,7 @@ from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
+from ..reconcile.family_rules import FamilyRules
 from ..reconcile.traffic import RELEASED
 from ..reconcile.whole_run import WholeRun
 from ..trace.compare.frontends import has_proxy_rules
@@ -28,7 +29,6 @@ from .bridges import typical_client
 from .connections import ConnectionFinder, ExpectedConnection, NotExposed, Unresolved
 from .expectation import CLUSTER_IP, NODES, OUTSIDE, PODS, Expectation, as_address, unknown_via
 from .layout import ClusterLayout, RunObjects, of_family
-from .node_rules import FamilyRules
 from .reasons import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS
 from .results import (
     BothSides,

@@ -13,7 +13,9 @@ from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, table_name
 from ..netfilter.sockets import Listener
+from ..reconcile.family_rules import ASSUMED_LINK, FamilyRules
 from ..trace.compare.surroundings import PodPlace
+from ..trace.evaluate.address_sets import SetConnector, divided
 from ..trace.evaluate.connection import Exchange, sender
 from ..trace.evaluate.path import End
 from ..trace.evaluate.rule_set import RuleSet
@@ -33,12 +35,10 @@ from ..trace.model.ranges import (
 from ..trace.model.routing import NO_ROUTE
 from ..trace.model.rules import ACCEPT, UNKNOWN
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
-from .address_sets import SetConnector, divided
 from .bridges import absent_pods, hairpin_stop, unseen_pods
 from .connections import ExpectedConnection
 from .expectation import NODES, PODS, as_address
 from .layout import ClusterLayout, of_family
-from .node_rules import ASSUMED_LINK, FamilyRules
 from .reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
 from .results import Arrival, BothSides, Fate, Handover, Target, Way
 

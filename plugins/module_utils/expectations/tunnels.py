@@ -14,6 +14,7 @@ from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.neighbours import FDB
 from ..node_state.parts.wireguard import WIREGUARD_DEVICES
 from ..node_state.state import NodeState
+from ..reconcile.family_rules import FamilyRules
 from ..trace.evaluate.connection import Exchange
 from ..trace.evaluate.path import NodePath
 from ..trace.evaluate.rule_set import RuleSet
@@ -22,7 +23,6 @@ from ..trace.model.packets import Branch
 from ..trace.model.ranges import union
 from ..trace.model.values import network_ranges
 from .layout import of_family
-from .node_rules import FamilyRules
 from .reasons import Reasons
 from .results import BothSides, Fate, OuterLink, Way
 from .tracing import fate_of

@@ -11,6 +11,7 @@ from ipaddress import ip_interface
 from ..netfilter.kernel.routes import OVERLAYS
 from ..netfilter.model import FAMILIES
 from ..node_state.parts.network import Network
+from ..reconcile.family_rules import outer_links
 from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
 from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
@@ -20,7 +21,6 @@ from ..trace.model.values import INTERNET, network_ranges
 from .connections import Viewpoint
 from .expectation import as_address
 from .layout import ClusterLayout, of_family
-from .node_rules import outer_links
 from .results import ExpectationRequest
 
 #: These dummy links have addresses of Services.

@@ -13,9 +13,9 @@ from ..diagnosis.intent import RESTRICTED
 from ..diagnosis.judge import judge
 from ..diagnosis.networks.all_cnis import hidden_policies
 from ..diagnosis.policies.denial import NETWORK_POLICY
-from ..kube_proxy.all_rules import read_all_rules
 from ..netfilter.errors import NetfilterError
 from ..node_state.state import NodeState
+from ..reconcile.all_rules import read_all_rules
 from ..sender.attempts import ECHO, TCP, UDP, Connection, family_in
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet

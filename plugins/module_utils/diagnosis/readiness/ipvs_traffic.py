@@ -12,13 +12,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...finding import WARNING, Code, Finding
-from ...kube_proxy.all_rules import read_all_rules
 from ...kube_proxy.ipvs.names import IPVS_INTERFACE
 from ...kube_proxy.options import IPVS
 from ...netfilter.errors import NetfilterError
 from ...netfilter.rules.addresses import family_of
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
+from ...reconcile.all_rules import read_all_rules
 from ...trace.evaluate.connection import connect, sender
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.host import Addresses

@@ -9,11 +9,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from ...kube_proxy.all_rules import read_all_rules
 from ...netfilter.errors import NetfilterError
 from ...netfilter.model import FAMILIES
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
+from ...reconcile.all_rules import read_all_rules
 from ...sender.attempts import TCP, UDP
 from ...sender.limits import SENSITIVE_PORTS, NetworkAddresses, is_forbidden
 from ..connections import ConnectionFinder, ExpectedConnection, Unresolved

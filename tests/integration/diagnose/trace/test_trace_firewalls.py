@@ -9,8 +9,8 @@ import itertools
 import re
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, interface_names, single
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import UNKNOWN

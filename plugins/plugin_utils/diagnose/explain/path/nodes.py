@@ -17,7 +17,6 @@ from .....module_utils.diagnosis.cause import NOT_DIAGNOSED
 from .....module_utils.diagnosis.diagnosis import node_findings, read_view
 from .....module_utils.diagnosis.view import NodeView
 from .....module_utils.finding import Finding
-from .....module_utils.kube_proxy.all_rules import missing_parts
 from .....module_utils.kube_proxy.arguments import ProxyParams
 from .....module_utils.kube_proxy.detect.cluster import configured_gates
 from .....module_utils.kube_proxy.detect.running import ask_proxy
@@ -29,6 +28,7 @@ from .....module_utils.netfilter.errors import NetfilterError
 from .....module_utils.node_state.parts.addresses import ADDRESSES
 from .....module_utils.node_state.parts.network import NETWORK
 from .....module_utils.node_state.state import NodeState
+from .....module_utils.reconcile.all_rules import missing_parts
 from .....module_utils.reconcile.backends import PROXY_CHAINS, audit_context
 from ..question.question import Question
 

@@ -21,7 +21,6 @@ from .....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from .....module_utils.diagnosis.judge import judge
 from .....module_utils.diagnosis.pod_network.next_hops import silent_neighbour, wrong_mac
 from .....module_utils.diagnosis.view import NodeView
-from .....module_utils.kube_proxy.all_rules import read_all_rules
 from .....module_utils.messages import first_names
 from .....module_utils.netfilter.errors import NetfilterError
 from .....module_utils.netfilter.kernel.routes import Link, Neighbour
@@ -29,6 +28,7 @@ from .....module_utils.node_state.inside_pods import INSIDE_PODS, InsidePod
 from .....module_utils.node_state.parts.listeners import NODE_LISTENERS, POD_SOCKETS
 from .....module_utils.node_state.parts.neighbours import NEIGHBOURS
 from .....module_utils.node_state.parts.network import NETWORK
+from .....module_utils.reconcile.all_rules import read_all_rules
 from .....module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from .....module_utils.trace.evaluate.path import End
 from .....module_utils.trace.evaluate.rule_set import RuleSet

@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
 
-from ..trace.evaluate.connection import Exchange, combine_ways, with_chosen_source, with_doubt
-from ..trace.evaluate.forwarding import UNROUTABLE
-from ..trace.evaluate.later_packets import LaterPackets
-from ..trace.evaluate.path import End, NodePath
-from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.packets import DESTINATION, SOURCE, Branch, Packets
-from ..trace.model.ranges import Ranges, intersect, only, only_interface, subtract, union
-from ..trace.model.routing import NO_ROUTE
-from ..trace.model.rules import ACCEPT, RuleVerdict
+from ..model.packets import DESTINATION, SOURCE, Branch, Packets
+from ..model.ranges import Ranges, intersect, only, only_interface, subtract, union
+from ..model.routing import NO_ROUTE
+from ..model.rules import ACCEPT, RuleVerdict
+from .connection import Exchange, combine_ways, with_chosen_source, with_doubt
+from .forwarding import UNROUTABLE
+from .later_packets import LaterPackets
+from .path import End, NodePath
+from .rule_set import RuleSet
 
 
 class _JoiningPath(NodePath):

@@ -21,15 +21,15 @@ from ..netfilter.saved.tools import legacy_advice
 from ..node_state.parts.addresses import INTERFACES
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from ..reconcile.node_rules import read_node_rules
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.host import Addresses
 from ..trace.model.ranges import interface_names, union
 from ..trace.model.routing import Routing
 from ..trace.model.values import LOOPBACK
 from ..trace.parse.from_iptables import ipsets_in
-from .nftables.names import TABLE
+from .node_rules import read_node_rules
 
+PROXY_TABLE = "kube-proxy"
 _IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
 
@@ -53,8 +53,8 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
             continue
         if kind == NFT_FAMILIES[family] and name in of_iptables.native:
             continue
-        if table is not None and (kind, name) == (NFT_FAMILIES[family], TABLE):
-            tables[TABLE] = table.without_clients()
+        if table is not None and (kind, name) == (NFT_FAMILIES[family], PROXY_TABLE):
+            tables[PROXY_TABLE] = table.without_clients()
         elif table is not None:
             tables[f"{kind} {name}"] = table
     routing = Routing(network, family) if family in network.routes else None

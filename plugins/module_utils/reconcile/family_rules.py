@@ -7,20 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ..felix.names import TABLE as CALICO_TABLE
-from ..kube_proxy.all_rules import read_all_rules
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import OVERLAYS, Link, Route
 from ..netfilter.model import IPV4
 from ..netfilter.nftables.model import NFT_FAMILIES
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.state import NodeState
+from ..trace.compare.pools import CALICO_TABLE
 from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import Branch, Packets
 from ..trace.model.ranges import NO_INTERFACE, Ranges, interface_names, intersect, single, subtract, union
 from ..trace.model.routing import MAIN_TABLE, UNICAST, Routing
 from ..trace.model.values import network_ranges
+from .all_rules import read_all_rules
 
 #: The link of a pod that the node does not have yet.
 ASSUMED_LINK = "caliassumed"
