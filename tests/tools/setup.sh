@@ -82,11 +82,11 @@ install_debian_packages() {
 
 # The nodes of tests/lab/kubelets run these programs. They are only unpacked: an installation would start and enable
 # containerd on this machine, replace its busybox, and could change the runtime and the network plugins of podman.
-# The same is true for BIRD, which the slow tests start in their own namespaces.
+# The same is true for BIRD and the CNI plugins, which the slow tests start in their own namespaces.
 unpack_node_packages() {
     case $what in
         lab) packages="busybox-static containerd containernetworking-plugins runc" ;;
-        slow) packages=bird2 ;;
+        slow) packages="bird2 containernetworking-plugins" ;;
         *) return 0 ;;
     esac
     [ "$(cat "$VENV/$what/.packages" 2>/dev/null)" != "$packages" ] || return 0
@@ -100,8 +100,8 @@ unpack_node_packages() {
     rm -rf "${VENV:?}/$what"
     for file in "$download"/*.deb; do dpkg-deb --extract "$file" "$VENV/$what"; done
     if [ "$what" = slow ]; then
-        # its libraries
-        DEBIAN_FRONTEND=noninteractive apt-get satisfy -q -y --no-install-recommends "$(dpkg-deb -f "$file" Depends)"
+        libraries=$(dpkg-deb -f "$download"/bird2_*.deb Depends)
+        DEBIAN_FRONTEND=noninteractive apt-get satisfy -q -y --no-install-recommends "$libraries"
     fi
     rm -rf "$download"
     echo "$packages" >"$VENV/$what/.packages"
