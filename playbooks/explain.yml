@@ -44,7 +44,8 @@
       register: fleet_question
 
     # Each node tells which one comes next. While the loop runs, fleet_read is the result for the node before.
-    # A node is read once, can resolve a name, and has up to ten steps in which it follows real packets.
+    # A node is read, can resolve a name, and has up to ten steps in which it follows real packets. If its rules have the
+    # destination as a floating IP, the question begins again.
     - name: Read the nodes that the request reaches
       metal.nodenet.explain_step:
         question: "{{ fleet_question.question }}"
@@ -55,7 +56,7 @@
       vars:
         fleet_next: "{{ (fleet_read | default(fleet_question)).unread[0] }}"
         fleet_max_nodes: "{{ query('nodenet_variable', 'nodenet_max_nodes')[0] }}"
-      loop: "{{ range(1, (12 * fleet_max_nodes | int if fleet_question.unread else 0) + 1) | list }}"
+      loop: "{{ range(1, (16 * fleet_max_nodes | int if fleet_question.unread else 0) + 1) | list }}"
       loop_control:
         break_when: fleet_read.unread | default([]) | length == 0
       register: fleet_read

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import json
 import os
-from functools import cached_property, partial
+from dataclasses import replace
+from functools import cache, cached_property, partial
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
@@ -50,9 +51,12 @@ from ..plugin_utils.diagnose.explain.path.nodes import proxy_params, state_reque
 from ..plugin_utils.diagnose.explain.probes import Probes
 from ..plugin_utils.diagnose.explain.progress import Progress
 from ..plugin_utils.diagnose.explain.question.api import read_objects
+from ..plugin_utils.diagnose.explain.question.floating_ips import MappingsOf, NodeMapping
+from ..plugin_utils.diagnose.explain.question.inventory import inventory_mappings
 from ..plugin_utils.diagnose.explain.question.names import Names, parse_names
 from ..plugin_utils.diagnose.explain.question.question import Question, look_up
 from ..plugin_utils.diagnose.explain.resolving import NameLookup
+from ..plugin_utils.diagnose.explain.rule_search import RuleSearch
 from ..plugin_utils.diagnose.pod_access.client import delete_pods
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
 
@@ -83,10 +87,11 @@ class ActionModule(ActionBase):
                 if options["read"]:
                     with as_delegate(self, Variables.of_task(self, self._variables)):
                         result = self._read(progress, options["read"], options["cluster"])
-                unread = progress.advance(self._host_of, self._params_of) or progress.watch(self._host_of, _show)
+                progress, unread = self._advance(progress, options["cluster"])
+                unread = unread or progress.watch(self._host_of, _show)
                 if not unread:
                     progress.follow_sightings()
-                    unread = progress.advance(self._host_of, self._params_of)
+                    progress, unread = self._advance(progress, options["cluster"])
                 result.update(question=progress.name,
                               unread=[{"node": node, "host": host} for node, host in unread.items()])
                 if not unread and not options["read"]:
@@ -97,6 +102,15 @@ class ActionModule(ActionBase):
             # Do not log the cause, which can contain secrets.
             raise AnsibleActionFail(replacing_options(_VARIABLES)(str(error))) from None
         return {"changed": False, **result}
+
+    def _advance(self, progress: Progress, cluster: dict[str, Any]) -> tuple[Progress, dict[str, str]]:
+        """Return the progress and the hosts to read next. Begin again if a node has the address as a floating IP."""
+        while True:
+            unread = progress.advance(self._host_of, self._params_of)
+            if not progress.search.has_news:
+                return progress, unread
+            progress.search.has_news = False
+            progress = replace(self._ask({**progress.options, "cluster": cluster}, progress.search), name=progress.name)
 
     def _drop_unrelated_variable(self) -> None:
         """Let an extra variable win if ``destination`` and ``service`` differ. Inventories use both names, too."""
@@ -117,7 +131,6 @@ class ActionModule(ActionBase):
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)
-        names = parse_names(options["source"] or "", options["destination"] or "", options["service"] or "")
         saves, connect = options["saves"], options["connect"]
         if not 0 <= options["watch"] <= _LONGEST_WATCH:
             raise ValueError(f"watch: {options['watch']} is not a number of seconds from 0 to {_LONGEST_WATCH}")
@@ -129,15 +142,22 @@ class ActionModule(ActionBase):
             raise ValueError(f"saves: {short_repr(saves)} is not a directory or an archive")
         if saves and connect:
             raise ValueError("connect: a real connection needs the node, which is not accessed with saved files")
-        items, notes = self._objects(names, options["cluster"])
-        question = look_up(names, items, options["frontend"], options["via"], notes)
+        return self._ask(options, RuleSearch(options["via"] or ""))
+
+    def _ask(self, options: dict[str, Any], search: RuleSearch) -> Progress:
+        """Look up source and destination, with the floating IPs that the search has found so far."""
+        names = parse_names(options["source"] or "", options["destination"] or "", options["service"] or "")
+        saves, connect = options["saves"], options["connect"]
+        question, items = self._look_up(names, options["cluster"], search, options["frontend"], options["via"])
+        has_no_address = question.destination.problem and not question.destination.awaits_search
         if options["watch"] and question.source.node:
             raise ValueError(f"watch: {question.source.title} is in the cluster. Use nodenet_connect for it")
-        if options["watch"] and (question.destination.problem or question.frontend.protocol not in (TCP, UDP)):
+        if options["watch"] and (has_no_address or question.frontend.protocol not in (TCP, UDP)):
             raise ValueError(f"watch: {question.destination.title} has no address for TCP or UDP")
         probes = Probes.of(question, options["watch"]) if connect or options["watch"] else None
         return Progress(Follower(question), saves, probes, options["max_nodes"], options["dest"],
-                        self._name_lookup(names, question, items, saves))
+                        self._name_lookup(names, question, items, saves), search=search,
+                        options={name: value for name, value in options.items() if name != "cluster"})
 
     def _name_lookup(self, names: Names, question: Question, items: list[Any], saves: str | None) -> NameLookup | None:
         if not names.target.host_name:
@@ -147,11 +167,24 @@ class ActionModule(ActionBase):
                                      "does not access. Give ADDRESS:PORT")
         return NameLookup(names, question, items)
 
-    def _question(self, cluster: dict[str, Any], names: Names) -> Question:
-        items, notes = self._objects(names, cluster)
-        return look_up(names, items, notes=notes)
+    def _question(self, cluster: dict[str, Any], search: RuleSearch, names: Names) -> Question:
+        return self._look_up(names, cluster, search)[0]
 
-    def _objects(self, names: Names, cluster: dict[str, Any]) -> tuple[list[Any], list[str]]:
+    def _look_up(self, names: Names, cluster: dict[str, Any], search: RuleSearch, frontend: str = "",
+                 via: str = "") -> tuple[Question, list[Any]]:
+        """Return the question, and the objects of the cluster."""
+        problems: list[str] = []
+
+        @cache
+        def mappings_of(address: str) -> list[NodeMapping]:
+            hosts = ((node, self._variables_of(node)) for node in self._hosts_by_node)
+            return [*inventory_mappings(address, hosts, problems), *search.mappings]
+
+        items, notes = self._objects(names, cluster, mappings_of)
+        question = look_up(names, items, frontend, via, notes, mappings_of)
+        return question._replace(notes=[*question.notes, *problems]), items
+
+    def _objects(self, names: Names, cluster: dict[str, Any], mappings_of: MappingsOf) -> tuple[list[Any], list[str]]:
         """Return the objects of the cluster, and notes about them."""
         given = {name: cluster[name] for name in _SOURCES if cluster.get(name) is not None}
         variables = Variables.of_task(self, self._variables)
@@ -166,13 +199,14 @@ class ActionModule(ActionBase):
             raise ValueError(f"cluster: {'; '.join(checked.error_messages)}")
         [(name, value)] = checked.validated_parameters.items()
         if name == "api":
-            return read_objects(names, value)
+            return read_objects(names, value, mappings_of)
         return load_cluster(find_on_controller(self, name, value)) if name == "file" else value, []
 
     def _read(self, progress: Progress, node: str, cluster: dict[str, Any]) -> dict[str, Any]:
         has_pod = use_pod(self, Variables.of_task(self, self._variables), self._variables, node)
         if lookup := progress.lookup:
-            progress.follower = lookup.follower(self._send(lookup.request), partial(self._question, cluster))
+            ask = partial(self._question, cluster, progress.search)
+            progress.follower = lookup.follower(self._send(lookup.request), ask)
             progress.lookup = None
             return {}
         if node in progress.requests:
@@ -182,12 +216,12 @@ class ActionModule(ActionBase):
         result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question, state_dir)))
         if result.get("failed"):
             reason = one_line(error_of(result))
-            progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,
-                                             f"the node could not be read: {reason}",
-                                             fix=(RUN_FAILED if has_pod else NODE_UNREACHABLE).fix)
+            progress.receive(node, Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,
+                                         f"the node could not be read: {reason}",
+                                         fix=(RUN_FAILED if has_pod else NODE_UNREACHABLE).fix))
             return {"msg": reason, **shown_as_skipped()}
-        progress.responses[node] = result["response"]
-        if progress.probes:
+        progress.receive(node, result["response"])
+        if progress.probes and node in progress.responses:
             progress.probes.on_node(progress.follower.question, node, self._send)
         return {}
 

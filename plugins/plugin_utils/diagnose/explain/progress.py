@@ -9,10 +9,12 @@ import pickle
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Any
 from uuid import UUID, uuid4
 
 from ....module_utils.commands.node_audit import state_in
 from ....module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
+from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from ....module_utils.kube_proxy.arguments import ProxyParams
 from ....module_utils.messages import short_repr
 from ....module_utils.netfilter.errors import NetfilterError
@@ -25,7 +27,9 @@ from ...common.report.results import results_folder
 from .client import client_lines
 from .path.follow import Follower
 from .probes import Probes
+from .question.question import Question
 from .resolving import NameLookup
+from .rule_search import RuleSearch
 
 
 @dataclass
@@ -45,6 +49,11 @@ class Progress:
     #: The current round of watching: the requests that are left, and the responses, both by node.
     requests: dict[str, ProbeRequest] = field(default_factory=dict)
     results: dict[str, ProbeResponse | str] = field(default_factory=dict)
+    search: RuleSearch = field(default_factory=RuleSearch)
+    #: The node that is read next only for the search.
+    searching: str = ""
+    #: The options of the first step without the cluster, to ask again when the search has found a floating IP.
+    options: dict[str, Any] = field(default_factory=dict)
     name: str = field(default_factory=lambda: uuid4().hex)
 
     def save(self) -> None:
@@ -61,13 +70,19 @@ class Progress:
         return found
 
     def advance(self, host_of: Callable[[str], str], params_of: Callable[[str], ProxyParams]) -> dict[str, str]:
-        """Follow the connection as far as the states of nodes are there. Return the hosts to read next, by node."""
+        """Follow the connection as far as the states of nodes are there. Return the hosts to read next, by node.
+
+        Ask the question again if the search then has news. Raises ``ValueError``.
+        """
         if self.lookup:
             return {self.lookup.node: host_of(self.lookup.node)}
         unread: dict[str, str] = {}
         while node := next((node for node in self.follower.waiting if node not in unread), ""):
             if self.saves or node in self.responses:
                 state = self._state(node)
+                self.search.inspect(self.follower.question, node, state)
+                if self.search.has_news:
+                    return {}
                 if isinstance(state, Cause):
                     self.follower.give_up(node, state)
                 else:
@@ -82,7 +97,38 @@ class Progress:
                 self.follower.give_up(node, Cause(
                     NOT_DIAGNOSED, "the node is not among the hosts of this run",
                     fix="Add it to the inventory and to --limit. If its host has another name, set node_name"))
-        return unread
+        return unread or self._search_on(host_of)
+
+    def receive(self, node: str, response: str | Cause) -> None:
+        """Take the packed state of a node, or why it could not be read."""
+        if node != self.searching:
+            self.responses[node] = response
+            return
+        self.searching = ""
+        state = response if isinstance(response, Cause) else state_in(response)
+        self.search.inspect(self.follower.question, node, state)
+
+    def _search_on(self, host_of: Callable[[str], str]) -> dict[str, str]:
+        """Search the nodes that are not on the path. Return the host to read next, by its node."""
+        question = self.follower.question
+        while not self.search.has_news:
+            node = self.search.next_node(question, lambda name: bool(self.saves or host_of(name)), self.max_nodes)
+            if not node:
+                self._end_search(question)
+                break
+            if not self.saves:
+                self.searching = node
+                return {node: host_of(node)}
+            self.search.inspect(question, node, self._state(node))
+        return {}
+
+    def _end_search(self, question: Question) -> None:
+        if question.destination.awaits_search:
+            self.follower, self.probes = Follower(self.search.concluded(question)), None
+        elif self.search.via and question.source.node not in ("", self.search.via) and (
+                question.frontend.kind == OUTSIDE_HOST):
+            raise ValueError(f"via: {question.source.title} does not use {self.search.via} to reach "
+                             f"{question.destination.title}")
 
     def follow_sightings(self) -> None:
         """Begin the prediction again if a client outside was only seen to arrive at other nodes than it assumes."""

@@ -7,6 +7,10 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.api import read_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.floating_ips import (
+    MappingOrigin,
+    NodeMapping,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.fakes.cluster_api import PATHS, TOKEN, api_server
@@ -60,6 +64,21 @@ def test_a_destination_is_recognised(server, items, destination, title):
     assert question.destination.title.startswith(title)
     assert (question.source.title, question.destination.frontends, question.endpoints) == (
         "pod shop/cart-1", complete.destination.frontends, complete.endpoints)
+
+
+@pytest.mark.parametrize(("internal", "pod_name"), [("", "shop/edge"), ("10.244.2.9", "")])
+def test_the_pod_of_a_mapping_is_read(server, internal, pod_name):
+    def mappings_of(_address):
+        return [NodeMapping(MappingOrigin.INVENTORY, "node2", internal, pod_name)]
+
+    # Otherwise, all Pods are read for their annotations.
+    server.errors.update({path: 403 for path, (_version, kind) in server.paths.items() if kind == "FelixConfiguration"})
+    names = parse_names("node1", "203.0.113.99:80")
+    objects, _notes = read_objects(names, {"host": server.host, "api_key": TOKEN, "page_size": 500, "timeout": 10},
+                                   mappings_of)
+    question = look_up(names, objects, mappings_of=mappings_of)
+    assert (question.destination.title, list(question.endpoints)) == (
+        "pod shop/edge at its floating IP 203.0.113.99:80/tcp", ["10.244.2.9:80"])
 
 
 def test_the_pod_of_the_cni_is_read(server):

@@ -55,6 +55,8 @@ class Departure(NamedTuple):
     #: For requests: the links on which replies can arrive, and what stops them on those that the trace has not used.
     entrances: Entrances | None = None
     reply_drops: Mapping[str, Cause | None] = {}
+    #: The gateway is taken to lead the destination to the other node. The answer names that as not checked.
+    trusts_gateway: bool = False
 
 
 def end_of(view: NodeView) -> NodeEnd | None:
@@ -110,7 +112,8 @@ def crossing_cause(departure: Departure, sender: NodeEnd, receiver: NodeEnd) -> 
     destination = departure.destination
     for layer, source in zip(departure.to_peer.layers, (departure.source, *departure.outer_sources)):
         if layer.tunnel is None:
-            return (_on_uplink(layer.route, destination, receiver) or silent_neighbour(departure.neighbours)
+            unrouted = None if departure.trusts_gateway else _on_uplink(layer.route, destination, receiver)
+            return (unrouted or silent_neighbour(departure.neighbours)
                     or outdated_entry(departure.neighbours, receiver.name, receiver.addresses, receiver.macs))
         if layer.tunnel.kind == WIREGUARD and (cause := _refused(source, layer.tunnel, sender, receiver)):
             return cause

@@ -16,8 +16,9 @@ from .....module_utils.reconcile.drift import NOT_DELIVERED
 from .....module_utils.trace.model.describe import describe_endpoint
 from .....module_utils.trace.model.rules import DNAT
 
-_FIXES = {HOST_PORT: "Check that the CNI has the plugin portmap, and create the pod again",
-          FLOATING_IP: "Check that floatingIPs is Enabled in the FelixConfiguration, and that calico-node works there"}
+_LOOP_HINT = (". The requests leave the node. If a router leads the range of Services back to the nodes, they circle: "
+              "then add it to calico_nat_service_loop_block_cidrs")
+_PORTMAP_FIX = "Check that the CNI has the plugin portmap, and create the pod again"
 
 
 def misdirected(hop: Hop) -> Cause | None:
@@ -35,16 +36,12 @@ def misdirected(hop: Hop) -> Cause | None:
             return Cause(DIVERTED if is_certain else REDIRECTED, f"requests are diverted to {target}",
                          exchange.last_step(DNAT), "by", Status.FAILS if is_certain else Status.UNKNOWN,
                          fix="" if is_certain else "If that is intended, ask about this address")
-        if kind in _FIXES and endpoints[0].node_name == view.node_name and (exchange.works or kind == FLOATING_IP) and (
-                not _is_dropped_before_nat(hop)):
-            return Cause(NOT_DELIVERED, f"no rule translates the {kind} to {endpoints[0].target}", fix=_FIXES[kind])
+        if kind == HOST_PORT and endpoints[0].node_name == view.node_name and exchange.works:
+            return Cause(NOT_DELIVERED, f"no rule translates the {kind} to {endpoints[0].target}", fix=_PORTMAP_FIX)
     if kind == UNUSED_IP and exchange.works:
         if is_local and not view.mode.binds_cluster_ips:
             return Cause(UNCERTAIN, "no Service has this address and port, but the node itself receives the requests",
                          outcome=Status.UNKNOWN, fix="Check the program that listens there")
-        return Cause(NO_ENDPOINTS, "no Service has this address and port", fix="Check address, port and protocol")
+        return Cause(NO_ENDPOINTS, "no Service has this address and port",
+                     fix="Check address, port and protocol" + ("" if is_local else _LOOP_HINT))
     return None
-
-
-def _is_dropped_before_nat(hop: Hop) -> bool:
-    return not hop.exchange.works and not hop.exchange.later and hop.exchange.deciding_step.hook == "PREROUTING"

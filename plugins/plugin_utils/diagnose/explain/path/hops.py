@@ -22,6 +22,7 @@ from .....module_utils.diagnosis.pod_network.facts import NO_PEER_ROUTE
 from .....module_utils.diagnosis.pod_network.next_hops import entries_for, silent_neighbour
 from .....module_utils.diagnosis.policies.titles import address_in
 from .....module_utils.diagnosis.view import REMOTE_POD, NodeView
+from .....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from .....module_utils.netfilter.ipvs import join_port
 from .....module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from .....module_utils.trace.model.packets import NEW, Branch, Packets
@@ -33,9 +34,11 @@ from ..question.question import Question
 from .between import Side, causes_between, side_of
 from .crossing import Departure, departure_of
 from .direct import misdirected
+from .floating import floating_ip_cause
+from .loops import loop_cause
 from .paths import Visit
 from .pod_ends import PodStep, step_in_pod
-from .unchecked import coverage_of
+from .unchecked import coverage_of, relies_on_announcement
 from .unread import may_decide, unread_input
 
 _OPEN_FIELDS = "the source address or an interface"
@@ -119,9 +122,13 @@ class _Passage:
 
     def ways(self) -> list[Way]:
         """Return one way for each branch of the rules."""
-        judged = [(hop, misdirected(hop) or judge(hop.exchange, hop.intent)) for hop in map(self._hop, self._exchanges)]
+        judged = [(hop, self._verdict(hop)) for hop in map(self._hop, self._exchanges)]
         working = {_target(hop) for hop, verdict in judged if not verdict}
         return [self._with_pods(hop, self._causes(hop, verdict, working)) for hop, verdict in judged]
+
+    def _verdict(self, hop: Hop) -> Cause | None:
+        return (floating_ip_cause(self._question, hop) or loop_cause(self._question, hop) or misdirected(hop)
+                or judge(hop.exchange, hop.intent))
 
     def _with_pods(self, hop: Hop, causes: Sequence[Cause]) -> Way:
         """Return a way with the steps in the pods of this node. A pod's rules come before its listener."""
@@ -169,15 +176,25 @@ class _Passage:
             client_kind=self._client_kind(), frontend_kind=question.frontend.kind, has_current_rules=True,
             endpoint_kind=view.endpoint_kind(typical, address_number(typical.ip)) if typical else REMOTE_POD)
         address = address_in(view, branch.packets.destination)
-        owner = question.node_with(address)
-        # The node of a pod translates its floating IP.
-        if not owner and typical and (endpoint or not (question.frontend.service or branch.original)):
-            owner = question.node_of(typical)
+        owner, receiver = self._nodes_for(address, endpoint, typical, bool(branch.original))
         is_of_source = self._request.source == (self._start.source or question.address)
         return Hop(intent, exchange, sent=self._sent, sender=self._request.sender, source_pod=question.source.pod,
                    source_node=question.source.node if is_of_source else "",
-                   destination_node=owner, next_node=self._next_node(exchange, owner),
+                   destination_node=owner, next_node=self._next_node(exchange, receiver),
                    destination_pod=question.destination.pods.get(address) if endpoint else None)
+
+    def _nodes_for(self, address: str, endpoint: Endpoint | None, typical: Endpoint | None,
+                   is_translated: bool) -> tuple[str, str]:
+        """Return the node that has the destination of a request, and the node that is meant to get it."""
+        question, frontend = self._question, self._question.frontend
+        owner = question.node_with(address)
+        if not owner and question.destination.mapping and address == frontend.address:
+            # No node has a floating IP. The network leads it to one that translates it.
+            is_entry = not question.source.node and frontend.node == self._view.node_name
+            return "", question.destination.mapping.node if is_entry else frontend.node
+        if not owner and typical and (endpoint or not (frontend.service or is_translated)):
+            owner = question.node_of(typical)
+        return owner, owner
 
     def _next_node(self, exchange: Exchange, owner: str) -> str:
         if not exchange.works or exchange.request.is_local:
@@ -215,6 +232,8 @@ class _Passage:
         departure, reply, bgp_peer = None, None, ""
         if hop.next_node:
             departure = departure_of(hop.view, hop.next_node, hop.exchange.request.branch)
+        if departure and relies_on_announcement(hop):
+            departure = departure._replace(trusts_gateway=True)
         if hop.sender and hop.exchange.works and hop.exchange.later:
             reply = departure_of(hop.view, hop.sender.node, hop.exchange.later[0].branch)
         if any(cause.code == NO_PEER_ROUTE for cause in stopping):

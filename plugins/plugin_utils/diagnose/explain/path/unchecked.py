@@ -11,7 +11,7 @@ from contextlib import suppress
 from .....module_utils.diagnosis import coverage
 from .....module_utils.diagnosis.all_checks import CHECKS
 from .....module_utils.diagnosis.check import Hop
-from .....module_utils.diagnosis.frontends import NODE_PORT
+from .....module_utils.diagnosis.frontends import FLOATING_IP, NODE_PORT
 from .....module_utils.diagnosis.networks.all_cnis import hidden_policies
 from .....module_utils.trace.model.ranges import intersect
 
@@ -30,11 +30,21 @@ def coverage_of(hop: Hop, leaves_cluster: bool) -> dict[str, bool]:
     return subjects
 
 
+def relies_on_announcement(hop: Hop) -> bool:
+    """Return whether a client in the cluster sends to a floating IP through a router, like a client outside."""
+    route = hop.exchange.request.branch.route
+    is_untranslated = hop.intent.frontend_kind == FLOATING_IP and bool(hop.next_node) and not hop.destination_node
+    return is_untranslated and bool(hop.source_node and route and route.gateway) and not (
+        route and hop.view.network.nodes_with(route.gateway))
+
+
 def _of_path(hop: Hop, leaves_cluster: bool) -> Iterator[str]:
     if hop.sender is None and not hop.source_node:
         if hop.intent.frontend_kind != NODE_PORT and not intersect(hop.sent.destination, hop.view.node_addresses):
             yield coverage.ANNOUNCEMENT
         yield coverage.CLIENT_NETWORK
+    if relies_on_announcement(hop):
+        yield coverage.ANNOUNCEMENT
     if hop.next_node:
         yield coverage.NETWORK_BETWEEN
     else:

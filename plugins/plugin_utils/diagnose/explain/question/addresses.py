@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from .....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from .....module_utils.cluster.workloads import Pod
 from .....module_utils.diagnosis.frontends import (
     FLOATING_IP,
@@ -20,11 +19,12 @@ from .....module_utils.diagnosis.frontends import (
     frontends_of,
 )
 from .....module_utils.diagnosis.networks.all_cnis import pool_networks
-from .....module_utils.felix.floating_ips.objects import read_endpoints
+from .....module_utils.diagnosis.pod_network.evidence import open_cause
 from .....module_utils.kube_proxy.objects.cluster import Cluster
 from .....module_utils.kube_proxy.objects.services import ServicePort
 from .....module_utils.messages import short_repr
 from .destination import AskedFrontend, Destination, Lookup, read_newest, single_endpoint
+from .floating_ips import MappingOrigin, deciding_mapping, located_mappings, mappings_in_objects, pod_of
 from .names import Target, canonical, family_at, is_loopback
 from .pods import guess_node, is_in_disabled_pool, is_within, objects_of, pod_at, running_pods
 from .services import service_named, to_service
@@ -32,6 +32,7 @@ from .services import service_named, to_service
 #: The values of hostIP that stand for all addresses of the node.
 _ANY = ("", "0.0.0.0", "::")
 OUTSIDE_TITLE = "a host outside the cluster"
+_NOT_SEARCHED = "the rules of the nodes were not searched for this address"
 
 
 def read_addresses(items: Sequence[Any]) -> Cluster:
@@ -79,12 +80,17 @@ def to_address(lookup: Lookup) -> Destination:
     _check_loopback(lookup, cluster, service_port)
     if service_port and (service := service_named(*service_port.key[:2], lookup.items)):
         return to_service(lookup, service, service_port)
-    if node := node_at(address, cluster):
-        return next(_host_ports(lookup, node, port), None) or _at_host(lookup, NODE_ADDRESS, f"node {node}", port, node)
-    if pod := pod_at(address, lookup.items):
+    node = node_at(address, cluster)
+    if not node and (pod := pod_at(address, lookup.items)):
         return _at_pod(lookup, POD, address, port, pod, address)
-    if floating := next(_floating_ips(lookup, port), None):
-        return floating
+    if translated := next(_host_ports(lookup, node, port), None) or _at_floating_ip(lookup, port):
+        return translated
+    return _at_host(lookup, NODE_ADDRESS, f"node {node}", port, node) if node else _unserved(lookup, cluster, port)
+
+
+def _unserved(lookup: Lookup, cluster: Cluster, port: tuple[int, str]) -> Destination:
+    """Return an address and port that no Service, node, known pod or floating IP has. Raises ``ValueError``."""
+    address = lookup.target.address
     ports = cluster.ports[family_at(address)]
     owners = [other for other in ports if address in (frontend.address for frontend in frontends_of(other, ()))]
     if owners:
@@ -95,9 +101,11 @@ def to_address(lookup: Lookup) -> Destination:
         if address in (spec.get("clusterIP"), *item.texts(spec, "clusterIPs", "spec.clusterIPs")):
             raise lookup.target.error(f"{address} is the cluster IP of {item.namespace}/{item.name}, which gets no "
                                       "rules from kube-proxy. The Service has no ports, or belongs to another proxy")
-    if any(other.cluster_ip == address for other in owners) or is_within(
-            address, (network.text for network in cluster.service_cidrs)):
-        return _at_host(lookup, UNUSED_IP, f"the {UNUSED_IP}", port)
+    ranges = [network.text for network in cluster.service_cidrs]
+    if any(other.cluster_ip == address for other in owners) or is_within(address, ranges):
+        return _at_host(lookup, UNUSED_IP, f"the {UNUSED_IP}", port)._replace(service_ranges=ranges)
+    if any(address in other.load_balancer_vips for other in owners):
+        return _at_host(lookup, OUTSIDE_HOST, "the load balancer", port)._replace(is_of_load_balancer=True)
     return _at_unknown_address(lookup, port)
 
 
@@ -109,7 +117,13 @@ def _at_unknown_address(lookup: Lookup, port: tuple[int, str]) -> Destination:
     pools = pool_networks(raw for raw in lookup.items if isinstance(raw, dict))
     if is_within(address, pools) and not is_in_disabled_pool(address, lookup.items):
         return _at_host(lookup, POD, "an unknown host", port)
-    return _at_host(lookup, OUTSIDE_HOST, OUTSIDE_TITLE, port)
+    outside = _at_host(lookup, OUTSIDE_HOST, OUTSIDE_TITLE, port)
+    if lookup.source.node or lookup.via:
+        return outside
+    if lookup.mappings_of is None:
+        raise lookup.target.error(f"neither {address} nor the source {lookup.source.title} belongs to the cluster. If "
+                                  "a node routes between them, name it in nodenet_via")
+    return outside._replace(problem=open_cause(_NOT_SEARCHED), awaits_search=True)
 
 
 def _check_loopback(lookup: Lookup, cluster: Cluster, service_port: ServicePort | None) -> None:
@@ -129,23 +143,35 @@ def _host_ports(lookup: Lookup, node: str, port: tuple[int, str]) -> Iterator[De
     address = lookup.target.address
     for pod in running_pods(lookup.items):
         internal = [own for own in pod.addresses if family_at(own) == family_at(address)]
-        for declared in pod.ports if pod.node == node and internal else ():
+        for declared in pod.ports if node and pod.node == node and internal else ():
             if pod.is_host_network and (declared.port, declared.protocol) == port:
                 yield _at_pod(lookup, POD, address, port, pod, address)
             elif (declared.host_port, declared.protocol) == port and canonical(declared.host_ip) in (*_ANY, address):
                 yield _at_pod(lookup, HOST_PORT, address, port, pod, internal[0], declared.port)
 
 
-def _floating_ips(lookup: Lookup, port: tuple[int, str]) -> Iterator[Destination]:
-    annotated = [item for item in objects_of("Pod", lookup.items) if FLOATING_IPS_ANNOTATION in item.annotations]
-    for item in (*annotated, *objects_of("WorkloadEndpoint", lookup.items)):
-        spec = item.mapping(item.raw, "spec", "spec")
-        node = item.text(spec, "nodeName", "spec.nodeName") or item.text(spec, "node", "spec.node")
-        for floating in read_endpoints([item.raw], node)[0] if node else ():
-            if floating.external.text == lookup.target.address:
-                internal = floating.internal.text
-                pod = pod_at(internal, lookup.items) or Pod(item.namespace, item.name, node, (internal,))
-                yield _at_pod(lookup, FLOATING_IP, lookup.target.address, port, pod, internal)
+def _at_floating_ip(lookup: Lookup, port: tuple[int, str]) -> Destination | None:
+    address, source = lookup.target.address, lookup.source
+    known = [*(lookup.mappings_of(address) if lookup.mappings_of else ()), *mappings_in_objects(address, lookup.items)]
+    mappings = located_mappings(address, known, lookup.items, lookup.nodes)
+    mapping = deciding_mapping(mappings, source.node or lookup.via)
+    if mapping is None:
+        return None
+    if not mapping.internal:
+        frontend = AskedFrontend(FLOATING_IP, address, *port, lookup.entry(mapping.node))
+        return Destination(f"pod {mapping.pod_name} at its {frontend.title}", mapping.pod_name, [frontend], (),
+                           problem=open_cause(_NOT_SEARCHED), mapping=mapping, awaits_search=True)
+    if mapping.origin is MappingOrigin.RULES:
+        lookup.notes.append(f"Only the rules of {mapping.node} show that the {FLOATING_IP} {address} leads to "
+                            f"{mapping.internal}")
+    # The node at which the network is taken to deliver the address.
+    receiver = deciding_mapping([other for other in mappings if other.internal == mapping.internal], "") or mapping
+    frontend = AskedFrontend(FLOATING_IP, address, *port, lookup.entry(receiver.node))
+    pod = pod_of(mapping, lookup.items)
+    return Destination(f"{f'pod {pod.title}' if pod else mapping.internal} at its {frontend.title}",
+                       pod.title if pod else frontend.socket, [frontend],
+                       [single_endpoint(mapping.internal, port[0], mapping.pod_node)],
+                       {mapping.internal: pod} if pod else {}, mapping=mapping)
 
 
 def _at_pod(lookup: Lookup, kind: str, address: str, port: tuple[int, str], pod: Pod, internal: str,
@@ -160,9 +186,6 @@ def _at_pod(lookup: Lookup, kind: str, address: str, port: tuple[int, str], pod:
 
 
 def _at_host(lookup: Lookup, kind: str, title: str, port: tuple[int, str], node: str = "") -> Destination:
-    if kind == OUTSIDE_HOST and not lookup.source.node and not lookup.via:
-        raise lookup.target.error(f"neither {lookup.target.address} nor the source {lookup.source.title} belongs to "
-                                  "the cluster. If a node routes between them, name it in nodenet_via")
     frontend = AskedFrontend(kind, lookup.target.address, *port, lookup.entry(node))
     return Destination(f"{title} {'' if kind == UNUSED_IP else 'at '}{frontend.socket}", frontend.socket, [frontend],
                        [single_endpoint(frontend.address, frontend.port, node)])

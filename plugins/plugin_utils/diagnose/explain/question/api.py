@@ -26,6 +26,7 @@ from ....common.cluster.workload_fields import ROUTING_RESOURCES, WORKLOAD_RESOU
 from ...workloads.api import read_workloads
 from ...workloads.objects import read_marker
 from .addresses import node_at, read_addresses, service_port_at
+from .floating_ips import MappingsOf
 from .names import SERVICE_LABEL, Names, Target
 from .pods import is_within, node_with_pod_cidr, running_pods
 
@@ -100,7 +101,8 @@ class _Reader:
             self.notes.append(f"The pods of the Service are not checked: {error}")
 
 
-def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[str]]:
+def read_objects(names: Names, api: Mapping[str, Any],
+                 mappings_of: MappingsOf | None = None) -> tuple[list[Any], list[str]]:
     """Return objects and notes. ``api``: the option of ``cluster_snapshot``. Raises ``ClusterFileError``."""
     limit = TimeLimit(api)
     with connected(api, limit) as new_transport, closing(new_transport()) as transport:
@@ -112,6 +114,8 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
                 for kind in ("FelixConfiguration", "BGPConfiguration", "ClusterInformation"):
                     reader.if_allowed(kind)
             _read_destination(reader, names.target)
+            if mappings_of and names.target.address:
+                _read_mapped_pods(reader, names.target, mappings_of)
             if any((item.get("spec") or {}).get("externalIPs") for item in reader.items):
                 # It tells whether kube-proxy serves them.
                 reader.if_allowed("ConfigMap")
@@ -153,6 +157,19 @@ def _read_destination(reader: _Reader, target: Target) -> None:
         _read_address(reader, target)
     else:
         _read_name(reader, target)
+
+
+def _read_mapped_pods(reader: _Reader, target: Target, mappings_of: MappingsOf) -> None:
+    """Read the pods to which the inventory or the rules of a node lead a floating IP."""
+    if service_port_at(target, read_addresses(reader.items)):
+        return
+    pods = dict.fromkeys((mapping.internal, mapping.pod_name) for mapping in mappings_of(target.address))
+    for internal, pod_name in list(pods)[:_MOST_SEARCHES]:
+        if internal:
+            _read_pod_at(reader, internal)
+        else:
+            namespace, _slash, name = pod_name.partition("/")
+            reader.pods(namespace, f"metadata.name={name}")
 
 
 def _read_rivals(reader: _Reader) -> None:

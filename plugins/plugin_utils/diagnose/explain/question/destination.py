@@ -15,6 +15,7 @@ from .....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from .....module_utils.kube_proxy.objects.services import ServicePort
 from .....module_utils.kube_proxy.versions import PROXY_VERSIONS
 from .....module_utils.netfilter.ipvs import join_port
+from .floating_ips import MappingsOf, NodeMapping
 from .names import Target, family_at
 from .source import Source
 
@@ -65,6 +66,13 @@ class Destination(NamedTuple):
     problem: Cause | None = None
     #: Real DNS queries have shown the problem.
     is_tested: bool = False
+    #: For a floating IP: the mapping that the connection uses.
+    mapping: NodeMapping | None = None
+    #: Only the rules of the nodes can tell where the address leads. Until they are searched, there is a problem.
+    awaits_search: bool = False
+    #: For an address and port that no Service has: whether the address is a load balancer IP, and the ServiceCIDRs.
+    is_of_load_balancer: bool = False
+    service_ranges: Sequence[str] = ()
 
 
 class Lookup(NamedTuple):
@@ -79,6 +87,8 @@ class Lookup(NamedTuple):
     via: str
     #: Receives what was assumed.
     notes: list[str]
+    #: None if neither the inventory nor the rules of the nodes are available.
+    mappings_of: MappingsOf | None = None
 
     def entry(self, owner: str = "") -> str:
         """Return the node at which packets from outside arrive. ``owner``: the node that they are meant for."""

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from .....module_utils.cluster.kept_fields import MARKER_KIND
 from .....module_utils.cluster.reduce import is_proxy_config
 from .....module_utils.cluster.workloads import Pod
-from .....module_utils.diagnosis.frontends import OUTSIDE_HOST
+from .....module_utils.diagnosis.frontends import FLOATING_IP, OUTSIDE_HOST
 from .....module_utils.diagnosis.networks.all_cnis import pool_networks
 from .....module_utils.diagnosis.pod_network.evidence import open_cause
 from .....module_utils.kube_proxy.objects.cluster import Cluster, Node
@@ -21,6 +21,7 @@ from .....module_utils.netfilter.model import IPV4
 from ....common.cluster.reduce import reduce_objects
 from .addresses import node_at, to_address, to_pod
 from .destination import AskedFrontend, Destination, Lookup, read_newest
+from .floating_ips import MappingsOf
 from .names import Names, family_at
 from .pods import node_with_block, node_with_pod_cidr, pod_named
 from .services import service_named, to_service
@@ -99,23 +100,22 @@ class Question(NamedTuple):
 
 
 def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "",
-            notes: Sequence[str] = ()) -> Question:
-    """Return the question for the options of ``explain_step``. Raises ``ValueError``."""
+            notes: Sequence[str] = (), mappings_of: MappingsOf | None = None) -> Question:
+    """Return the question for the options of ``explain_step``. Raises ``ValueError``.
+
+    With ``mappings_of``, the caller must run a ``RuleSearch`` if the destination awaits one.
+    """
     notes = list(notes)
     cluster = read_newest([raw for raw in items if isinstance(raw, dict) and raw.get("kind") == "Node"])
     if via and via not in cluster.nodes:
         raise ValueError(f"via: the cluster has no Node {short_repr(via)}")
     source = find_source(names, items, cluster.nodes, notes)
-    lookup = Lookup(names.target, source, items, cluster.nodes, frontend, via, notes)
+    lookup = Lookup(names.target, source, items, cluster.nodes, frontend, via, notes, mappings_of)
     destination = _find_destination(lookup)
     _check_options(lookup, destination)
     first, endpoints = destination.frontends[0], list(destination.endpoints or ())
-    entry_note = ""
-    if not source.node and not via:
-        entry = first.node if len(destination.frontends) == 1 else "the node of each endpoint"
-        entry_note = (f"{source.title} is taken for a host outside the cluster whose packets arrive at {entry}. "
-                      "nodenet_via selects another node")
-        notes.append(entry_note)
+    entry_note = _entry_note(lookup, destination)
+    notes += filter(None, [entry_note])
     if first.service:
         cluster = cluster._replace(ports={first.family: (first.service,)},
                                    endpoints={**cluster.endpoints, first.family: {first.service.key: endpoints}})
@@ -124,6 +124,15 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
                     [*(raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS),
                      *reduce_objects(list(filter(is_proxy_config, items)))],
                     asked_workloads(items, source, destination, notes), entry_note)
+
+
+def _entry_note(lookup: Lookup, destination: Destination) -> str:
+    """Return the note on the node at which a client outside is assumed to arrive; empty if nothing is assumed."""
+    if lookup.source.node or lookup.via or destination.awaits_search:
+        return ""
+    entry = destination.frontends[0].node if len(destination.frontends) == 1 else "the node of each endpoint"
+    return (f"{lookup.source.title} is taken for a host outside the cluster whose packets arrive at {entry}. "
+            "nodenet_via selects another node")
 
 
 def _find_destination(lookup: Lookup) -> Destination:
@@ -162,7 +171,9 @@ def _check_options(lookup: Lookup, destination: Destination) -> None:
                          f"its name, but the destination is {destination.title}")
     if not source.can_use(first.family):
         raise ValueError(f"source: {source.title} has no {first.family} address to reach {destination.title}")
-    if lookup.via and source.node not in ("", lookup.via) and not first.service:
+    # The node in via can have a floating IP that only its rules show.
+    may_be_floating = first.kind == FLOATING_IP or (first.kind == OUTSIDE_HOST and lookup.mappings_of is not None)
+    if lookup.via and source.node not in ("", lookup.via) and not (first.service or may_be_floating):
         raise ValueError(f"via: {source.title} does not use {lookup.via} to reach {destination.title}")
     if not source.node and not first.node:
         raise ValueError(f"source: {source.title} belongs to no pod, and the cluster has no Node at which it arrives")
