@@ -14,6 +14,8 @@ from ...trace.model.ranges import Ranges
 
 #: The key of ``NodeEffects.to_text`` in an outlook.
 EFFECTS = "effects"
+#: The fact of a node state that says why a plan moves jumps: one sentence for each entry that lacks its effect.
+MISPLACED = "misplaced jumps"
 
 
 class EffectKind(TextEnum):
