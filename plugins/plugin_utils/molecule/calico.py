@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
 from typing import Any
 
@@ -89,6 +89,16 @@ class CalicoChecks:
                 if not (mapping.get("internal") or self._named_address(mapping)):
                     checks.fail(node, "floating IP", plain(mapping["external"]),
                                 f"the export has no running pod {mapping.get('endpoint')} with such an address")
+
+    def mappings(self) -> list[Item]:
+        """Return the mappings from which the node gets rules, if their pods run on it."""
+        if not self._node.gets_rules or self._switched_off("calico_nat_floating_ip"):
+            return []
+        return list(self._node.variables.get("calico_nat_floating_ip_mappings", ()))
+
+    def node_of_pod(self, mapping: Item) -> str:
+        """Return the Node of the pod that a mapping names; empty if it names none that runs."""
+        return "" if mapping.get("internal") else self._export.layout.node_by_pod.get(self._named_address(mapping), "")
 
     def _named_address(self, mapping: Item) -> str:
         addresses = self._export.placed_pods.by_name.get(mapping.get("endpoint") or "", ())
@@ -206,6 +216,24 @@ class CalicoChecks:
         if any(is_in(address, value(item, "spec", "cidrs") or ()) for item in self._export.kinds["ServiceCIDR"]):
             return {"blocked": True}
         return {"refused" if self._action == "reject" else "dropped": True}
+
+
+def add_lacking_mappings(export: Export, nodes: Sequence[Node], checks: Checks) -> None:
+    """Add a failure for each floating IP that gets no rule, because the host of its pod lacks the mapping."""
+    calico, hosts = [CalicoChecks(export, node) for node in nodes], {node.name: node.host for node in nodes}
+    mappings = [own.mappings() for own in calico]
+    mapped = {node.name: {plain(entry["external"]) for entry in own} for node, own in zip(nodes, mappings)}
+    lacking: dict[str, tuple[Node, str]] = {}
+    for node, own, its_mappings in zip(nodes, calico, mappings):
+        for mapping in its_mappings:
+            address, pod_node = plain(mapping["external"]), own.node_of_pod(mapping)
+            if pod_node in mapped and address not in mapped[pod_node]:
+                lacking.setdefault(address, (node, f"its pod {mapping['endpoint']} is on {hosts[pod_node]}, whose "
+                                                   "inventory lacks the mapping"))
+    written = {address for own in calico for address in own.written_floating_ips()} if lacking else set()
+    for address, (node, text) in lacking.items():
+        if address not in written:
+            checks.fail(node, "floating IP", address, text)
 
 
 def _translations(item: Item) -> Iterator[tuple[str, str]]:

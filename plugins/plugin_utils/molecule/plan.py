@@ -18,7 +18,7 @@ from ...module_utils.messages import join_first, one_line, printable
 from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.trace.compare.effects import LOSSES
 from ..common.variables.entry_lists import EXPECT, parts_of
-from .calico import CalicoChecks
+from .calico import CalicoChecks, add_lacking_mappings
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
 from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks
@@ -91,6 +91,7 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     add_unsent(expected, tested, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
+    add_lacking_mappings(export, nodes, checks)
     if choice.identifying and choice.same_as:
         checks.left_out["differences in values that seem to identify a host"] = choice.identifying
     _note_other_firewalls(export, network, checks)

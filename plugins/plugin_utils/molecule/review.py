@@ -19,6 +19,7 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..change.judge.accepted_names import AcceptedNames, without_codes
 from ..change.judge.gate import REFUSING
 from ..change.report import containers as of_report
+from ..change.report.entries import EntryKind
 from ..common.report.host_ranges import compact_hosts
 from ..common.report.junit import FAILURE, SKIPPED, Case
 from ..common.variables.entry_lists import EXPECT
@@ -102,15 +103,17 @@ class ChangeReview:
         refused = [host for host in left if not self._accepted.covering([host])]
         accepted = [host for host in left if host not in refused]
         notes = [*([f"{self._about_left_hosts(accepted)}. This is accepted"] if accepted else ()), *self._differences()]
+        warnings = _without_effect(saved)
         if other_tasks:
             notes.append("These other tasks would change something, which only verify tests: "
                          f"{join_first(other_tasks, 10)}")
         verdict = _REFUSES if refused else _verdict_of(saved)
-        self._files.save(ScenarioResult(verdict, notes, *_formats_of(path)))
+        headline = f"{verdict}. Without effect: {join_first(list(warnings), 3)}" if warnings else verdict
+        self._files.save(ScenarioResult(headline, notes, *_formats_of(path)))
         self._head.show(f"Review of the change: {self._files.path.with_suffix('.html')}")
         if refused or _is_refusal(saved):
             raise ReviewRefused(self._refusal(verdict, saved["verdict"], refused))
-        return Case(_CASE, "", "", [])
+        return Case(_CASE, "", "", [text for texts in warnings.values() for text in texts])
 
     def _refusal(self, verdict: str, data: Mapping[str, Any], left: Sequence[str]) -> Failure:
         """``data``: the verdict in the role's review. ``left``: the hosts that the playbook leaves unaccepted."""
@@ -169,6 +172,17 @@ def _is_refusal(saved: Any) -> bool:
 def _formats_of(path: Path | None) -> list[str]:
     """Return the role's review as Markdown and as a page."""
     return [path.with_suffix(suffix).read_text(encoding="utf-8") for suffix in (".md", ".html")] if path else []
+
+
+def _without_effect(saved: Any) -> dict[str, list[str]]:
+    """Return the warnings by title, for the entries that are without effect and no loss."""
+    warnings: dict[str, list[str]] = {}
+    for entry in saved["entries"]:
+        if entry["kind"] == EntryKind.INEFFECTIVE and not entry["loss"]:
+            warnings.setdefault(entry["title"], []).extend(
+                f"{entry['title']}: without effect on {compact_hosts(entry['hosts'])}. Warning: {text}"
+                for text in entry["warnings"])
+    return warnings
 
 
 def _verdict_of(saved: Any) -> str:

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
@@ -19,6 +20,19 @@ from .gate import Gate
 from .losses import ShownLosses, total_traffic
 
 _OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")
+#: The key of ``HostMappings`` in an outlook. The controller adds it.
+MAPPINGS = "mappings"
+
+
+class HostMappings(NamedTuple):
+    """The mappings that the inventory gives one host, whether or not they lead to a rule."""
+
+    #: The name of its Node; empty if it is unknown.
+    node: str = ""
+    #: All their floating IPs.
+    addresses: frozenset[str] = frozenset()
+    #: Pod and Node by floating IP, for those that name a pod which runs on another Node.
+    elsewhere: Mapping[str, Sequence[str]] = {}
 
 
 class Outlook(NamedTuple):
@@ -58,13 +72,23 @@ class JointResult(NamedTuple):
     error: str = ""
     #: See ``TRIABLE``. Only a node that is about to be written counts them.
     triable: int = 0
+    effects: NodeEffects = NodeEffects()
+    mappings: HostMappings | None = None
+    #: Whether the run moves a rule within a built-in chain.
+    moves_jump: bool = False
 
     @classmethod
     def of(cls, result: Mapping[str, Any]) -> JointResult:
         """Parse the answer of a node."""
         outlook = Outlook(*(result[name] for name in Outlook._fields)) if "after" in result else None
         paths = from_json(result[EXPECTED]) if EXPECTED in result else None
-        return cls(result.get("traffic"), outlook, paths, error_of(result), result.get(TRIABLE, 0))
+        effects = NodeEffects.from_text(result[EFFECTS]) if EFFECTS in result else NodeEffects()
+        mappings = None
+        if MAPPINGS in result:
+            node, addresses, elsewhere = result[MAPPINGS]
+            mappings = HostMappings(node, frozenset(addresses), elsewhere)
+        return cls(result.get("traffic"), outlook, paths, error_of(result), result.get(TRIABLE, 0), effects, mappings,
+                   bool(result.get("moves_jump")))
 
 
 class HostEvidence(NamedTuple):
@@ -90,6 +114,10 @@ class HostEvidence(NamedTuple):
     cut_bridges: Mapping[str, Sequence[Any]] = {}
     #: A real run writes the hosts with a lower number before it reads this one.
     turn: int = 0
+    #: What its pools, floating IPs and blocked ranges do to packets; empty if it has not traced them.
+    effects: NodeEffects = NodeEffects()
+    #: None if they are unknown.
+    mappings: HostMappings | None = None
 
     @property
     def floating_ips(self) -> Collection[str]:
@@ -106,7 +134,14 @@ class HostEvidence(NamedTuple):
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
         return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
                    node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
-                   {name: cut for module in modules for name, cut in module.cut_bridges.items()})
+                   {name: cut for module in modules for name, cut in module.cut_bridges.items()},
+                   effects=joint.effects, mappings=_mappings(modules, joint))
+
+
+def _mappings(modules: Sequence[ModuleResult], joint: JointResult) -> HostMappings | None:
+    if any(module.name == "floating_ip" for module in modules):
+        return joint.mappings
+    return joint.mappings or HostMappings()
 
 
 def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:

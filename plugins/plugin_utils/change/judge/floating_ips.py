@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from ipaddress import ip_address, ip_network
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
 from ....module_utils.felix.address_names import FLOATING_IPS
@@ -28,18 +28,44 @@ class Obstacle(NamedTuple):
     is_certain: bool = True
 
 
+class _FleetIndex:
+    """What all floating IPs need of the hosts. It is built once, so an address without changes visits no other host."""
+
+    def __init__(self, hosts: Mapping[str, HostEvidence], failed: Collection[str]) -> None:
+        self.hosts = hosts
+        self.outlooks = {host: evidence.outlook for host, evidence in hosts.items() if evidence.outlook}
+        #: The hosts without routes.
+        self.unread = [*failed, *(host for host, evidence in hosts.items() if evidence.lacks_outlook)]
+        #: The changes of connections from elsewhere, by address and host.
+        self.changes: dict[str, dict[str, list[Change]]] = defaultdict(lambda: defaultdict(list))
+        for host, evidence in hosts.items():
+            for change in evidence.traffic.known_changes:
+                if change.floating_ip and not change.is_only_from_node:
+                    self.changes[change.floating_ip][host].append(change)
+        #: The pod by address and host.
+        self.before: dict[str, dict[str, str]] = defaultdict(dict)
+        self.after: dict[str, dict[str, str]] = defaultdict(dict)
+        self.addresses: dict[str, None] = {}
+        for host, outlook in self.outlooks.items():
+            for pods, entries in ((self.before, outlook.before), (self.after, outlook.after)):
+                for address, pod in entries.get(FLOATING_IPS, {}).items():
+                    pods[address][host], self.addresses[address] = pod, None
+
+    @cached_property
+    def routes(self) -> dict[str, list[tuple[IPv4Network | IPv6Network, str]]]:
+        """Network and gateway of the routes, by host."""
+        return {host: [(ip_network(network, strict=False), gateway) for network, gateway in outlook.routes]
+                for host, outlook in self.outlooks.items()}
+
+
 class FleetFloatingIP:
     """One floating IP on all hosts."""
 
-    def __init__(self, address: str, hosts: Mapping[str, HostEvidence], changes: Mapping[str, Sequence[Change]],
-                 unread: Sequence[str]) -> None:
-        """``changes``: of connections from elsewhere to the address, by host. ``unread``: hosts without routes."""
-        self.address, self._hosts, self._changes, self._unread = address, hosts, changes, unread
-        self._outlooks = {host: evidence.outlook for host, evidence in hosts.items() if evidence.outlook}
+    def __init__(self, address: str, fleet: _FleetIndex) -> None:
+        self.address, self._fleet, self._hosts, self._unread = address, fleet, fleet.hosts, fleet.unread
+        self._outlooks, self._changes = fleet.outlooks, fleet.changes.get(address, {})
         #: The pod by host.
-        self.before, self.after = (
-            {host: pod for host, outlook in self._outlooks.items()
-             if (pod := getattr(outlook, side).get(FLOATING_IPS, {}).get(address))} for side in ("before", "after"))
+        self.before, self.after = fleet.before.get(address, {}), fleet.after.get(address, {})
         self.left = [host for host in self.before if host not in self.after]
         #: Whether its pod has left all these hosts, so that their rules have not served it any more.
         self.is_released = bool(self.left) and all(address in self._outlooks[host].released for host in self.left)
@@ -150,11 +176,9 @@ class FleetFloatingIP:
     @cached_property
     def _gateways(self) -> dict[str, set[str]]:
         """The gateways of the most specific route on each host. A route to a link has an empty one."""
-        gateways = {}
-        for host, outlook in self._outlooks.items():
-            routes = [(ip_network(network, strict=False), gateway) for network, gateway in outlook.routes]
-            matching = [(network.prefixlen, gateway) for network, gateway in routes
-                        if ip_address(self.address) in network]
+        gateways, address = {}, ip_address(self.address)
+        for host, routes in self._fleet.routes.items():
+            matching = [(network.prefixlen, gateway) for network, gateway in routes if address in network]
             if matching and host not in self.unchecked:
                 gateways[host] = {gateway for length, gateway in matching if length == max(matching)[0]}
         return gateways
@@ -174,14 +198,5 @@ def places_by_objects(places: Mapping[str, str], host: str, sent: Iterable[Mappi
 
 def fleet_floating_ips(hosts: Mapping[str, HostEvidence], failed: Collection[str]) -> list[FleetFloatingIP]:
     """Return each floating IP that a host has before or after the change. ``failed``: the hosts without evidence."""
-    changes: dict[str, dict[str, list[Change]]] = defaultdict(lambda: defaultdict(list))
-    addresses: dict[str, None] = {}
-    for host, evidence in hosts.items():
-        for change in evidence.traffic.known_changes:
-            if change.floating_ip and not change.is_only_from_node:
-                changes[change.floating_ip][host].append(change)
-        if outlook := evidence.outlook:
-            addresses.update(dict.fromkeys([*outlook.before.get(FLOATING_IPS, ()),
-                                            *outlook.after.get(FLOATING_IPS, ())]))
-    unread = [*failed, *(host for host, evidence in hosts.items() if evidence.lacks_outlook)]
-    return [FleetFloatingIP(address, hosts, changes[address], unread) for address in addresses]
+    fleet = _FleetIndex(hosts, failed)
+    return [FleetFloatingIP(address, fleet) for address in fleet.addresses]

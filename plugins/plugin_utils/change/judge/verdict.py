@@ -4,7 +4,8 @@
 """Decides once for all hosts whether a change has a loss, has none, or may have one, and what is refused.
 
 The verdict is a list of *harms*: lost connections, lockouts, broken expectations, floating IPs that move to where they
-do not work, remarks of a preview, and gaps in what was compared. A floating IP that another host takes over is none.
+do not work, entries that lose their effect, remarks of a preview, and gaps in what was compared. A floating IP that
+another host takes over is none, and neither is an entry that had no effect before.
 On each of its hosts, a harm gets the first ruling that applies:
 
 1. *Accepted*, if an accepted name covers it, and a pinned plan, if there is one, has shown it. A gap has no name.
@@ -33,6 +34,7 @@ from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
+from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
 from .evidence import HostEvidence
 from .expected.grades import Grade
 from .expected.outcomes import ExpectationResult, judge_expectations
@@ -81,6 +83,8 @@ class Harm(NamedTuple):
     broken: ExpectationResult | None = None
     #: Whether the subject is a bridge that a sysctl of the run cuts off.
     is_of_bridge: bool = False
+    #: The finding for an entry that loses its effect, without its host.
+    lost_effect: MissingEffect | None = None
 
     @property
     def names(self) -> set[str]:
@@ -113,6 +117,8 @@ class Harm(NamedTuple):
             return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
         if not self.refused_by:
             return {LostGroup(self.reason)}
+        if self.lost_effect:
+            return {LostGroup(f"{self.lost_effect.effect.title} {self.lost_effect.cause.value}")}
         # The reason names hosts and pods, which differ with each batch.
         return {LostGroup(f"{self.subject} {self.risk.value} {self.remark.key.title if self.remark else ''}")}
 
@@ -132,6 +138,8 @@ class Verdict:
     #: accepted now, so these cover the accepted losses, too.
     exact_names: Sequence[str] = ()
     expectations: Sequence[ExpectationResult] = ()
+    #: The pools, floating IPs and blocked ranges that are without effect or unknown. Only a lost effect is a harm.
+    missing_effects: Sequence[MissingEffect] = ()
 
     @property
     def risk(self) -> Risk:
@@ -187,9 +195,10 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
              *(harm for floating in floating_ips for harm in _of_floating_ip(floating)),
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
-    ruled, used = _ruled(harms, hosts)
+    missing = missing_effects(hosts, floating_ips)
+    ruled, used = _ruled([*harms, *_of_lost_effects(missing, harms)], hosts)
     return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
-                   _exact_names(ruled, hosts), expectations)
+                   _exact_names(ruled, hosts), expectations, missing)
 
 
 def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths],
@@ -257,6 +266,22 @@ def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
         yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,))
 
 
+def _of_lost_effects(missing: Iterable[MissingEffect], harms: Iterable[Harm]) -> Iterator[Harm]:
+    """Yield the entries from which the run takes their effect, unless one of the other ``harms`` is that loss."""
+    connections: dict[str, list[Change]] = defaultdict(list)
+    subjects: set[tuple[str, str]] = set()
+    for harm in (harm for harm in harms if harm.risk == Risk.LOSS and not harm.broken):
+        for host in harm.hosts:
+            connections[host] += harm.connections
+            if not harm.connections:
+                subjects.add((host, harm.subject))
+    for finding in missing:
+        effect, host = finding.effect, finding.host
+        if effect.is_lost and (host, effect.entry) not in subjects and not is_among(effect, connections[host]):
+            yield Harm(Risk.LOSS, effect.entry, reason=reason_of(finding), hosts=(host,),
+                       lost_effect=finding._replace(host=""))
+
+
 def _of_remark(remark: Remark, hosts: tuple[str, ...]) -> Iterator[Harm]:
     if remark.level == RemarkLevel.WARNING:
         return
@@ -297,8 +322,9 @@ def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[li
 
 
 def _is_refused(harm: Harm, evidence: HostEvidence, is_shown: bool) -> bool:
-    """A strict window compares its other losses on each node. Those of a floating IP depend on all nodes."""
-    if evidence.shown and evidence.shown.is_strict and not is_shown and harm.subject in evidence.floating_ips:
+    """A strict window compares its other losses on each node. These need the results of all nodes."""
+    needs_all_nodes = harm.lost_effect or harm.subject in evidence.floating_ips
+    if evidence.shown and evidence.shown.is_strict and not is_shown and needs_all_nodes:
         return True
     return not harm.refused_by or any(effect in evidence.gate.refused for effect in harm.refused_by)
 

@@ -20,6 +20,7 @@ from ....module_utils.expectations.layout import is_within
 from ....module_utils.expectations.results import ExpectationRequest
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
+from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.reconcile.outlook_fields import FoundUse
 from ...common.cluster.host_nodes import node_candidates
 from ...common.cluster.reduce import ReducedFile
@@ -93,15 +94,33 @@ class HostExport:
                       next(iter(sent)))
         names = self._node_names(sent[module])
         groups = self._variables.raw.get("groups", {})
-        sysctls = [name for variable, of_variable in _SYSCTLS.items() for name in of_variable
-                   if prepares and self._variables.is_on(variable, True)]
         pods, named_pods = self._needed_pods([*own, *others], names)
         request = ExpectationRequest(
             [requested_entry(entry, names, groups) for entry in own], names, pods, named_pods,
-            has_all_pods=self._pods.are_all, sysctls=sysctls, has_all_modules=has_all_modules,
+            has_all_pods=self._pods.are_all, sysctls=self.sysctls() if prepares else [],
+            has_all_modules=has_all_modules,
             is_retired=all(options.get("state") == "absent" for options in sent.values()), of_other_hosts=others,
             without_pods=self.mapped_pods(sent).without_pods(self._in_pod_networks([*own, *others])))
         return request.as_argument(module, sent[module])
+
+    def sysctls(self) -> list[str]:
+        """Return the sysctls that the prerequisites set to 1, and that decide about a connection."""
+        return [name for variable, of_variable in _SYSCTLS.items() for name in of_variable
+                if self._variables.is_on(variable, True)]
+
+    def mappings(self, sent: Mapping[str, _Options], mapped: MappedPods) -> list[Any]:
+        """Return the fields of ``HostMappings``. ``mapped``: the result of ``mapped_pods``."""
+        options = sent.get("floating_ip") or next(iter(sent.values()))
+        node = str(options.get("node_name") or "")
+        if not node and self._file:
+            node = next(filter(self._pods.by_node.__contains__, self._node_names(options)), "")
+        if options.get("state", "present") != "present":
+            return [node, [], {}]
+        is_enabled = options.get("enabled") is None or boolean(options["enabled"], strict=False)
+        families = check_type_list(options.get("families") or [*FAMILIES])
+        elsewhere = mapped.elsewhere(node) if is_enabled else {}
+        return [node, mapped.addresses(), {address: pod for address, pod in elsewhere.items()
+                                           if family_of(address) in families}]
 
     def mapped_pods(self, sent: Mapping[str, _Options]) -> MappedPods:
         """Return the host's mappings with the pods of its export."""

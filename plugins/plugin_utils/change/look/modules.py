@@ -35,6 +35,7 @@ from ...common.variables.settings import (
     task_options,
 )
 from ..journal.written import note_addresses
+from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
 from ..judge.gate import Gate
 from ..judge.losses import node_traffic
@@ -282,9 +283,13 @@ class NodeModules:
             outlook = self.command(OUTLOOK, {
                 "runs": [{"module": name, "options": sent[name]} for name in edits], "edits": edits,
                 "compares_all": compares_all, "expectations": self.expectation_request(sent)})
-        if outlook.get("pods"):
+        if "after" not in outlook:
+            return outlook
+        mapped = self._export.mapped_pods(self.sent)
+        outlook[MAPPINGS] = self._export.mappings(self.sent, mapped)
+        if outlook["pods"]:
             outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
-            outlook["pod_names"] = self._export.mapped_pods(self.sent).names(outlook["after"][FLOATING_IPS])
+            outlook["pod_names"] = mapped.names(outlook["after"][FLOATING_IPS])
         return outlook
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple, cast
 
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE, UNRECORDED
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.felix.effects.records import EffectKind, EntryEffect
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.reconcile.outlook_fields import FoundCauses, FoundUse, PatchCause
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
@@ -26,6 +27,7 @@ from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult
 from ...common.report.traffic import Change, Outcome, Traffic, read_change
 from ..judge.evidence import Outlook
+from .effect_entries import title_of
 from .entries import EntryKind
 
 #: The kind in an outlook, and the module.
@@ -59,6 +61,7 @@ class Edit(NamedTuple):
 
 
 _DRIFT = Edit(EntryKind.DRIFT, "drift", detail="the rules differ from those of the last run, and are repaired")
+_TAKES_EFFECT = "takes effect, because Calico's jump moves before the rule that has overruled it"
 _NO_RECORD = "drift, or an edit whose old value is unknown"
 #: The detail of a pool for load balancers.
 WITHOUT_PODS = "without pods"
@@ -82,8 +85,8 @@ class HostEdits:
     """The edits of one host."""
 
     def __init__(self, host: str, modules: Sequence[ModuleResult], traffic: Traffic | None, outlook: Outlook | None,
-                 is_preview: bool = False) -> None:
-        """``traffic``: what the report shows; None if it is unknown."""
+                 is_preview: bool = False, after_move: Sequence[EntryEffect] = ()) -> None:
+        """``traffic``: what the report shows; None if it is unknown. ``after_move``: its entries, if a jump moves."""
         self.host, self.traffic, self._is_preview = host, traffic, is_preview
         self.changing = [module for module in modules if module.changed]
         self._search = cast(FoundCauses, next((module.causes for module in modules if module.causes), {}))
@@ -103,6 +106,7 @@ class HostEdits:
         self._entries: dict[str, list[Edit]] = {}
         #: The changed entries that are not edited. An option or drift is their cause.
         self.unedited: set[tuple[EntryKind, str]] = set()
+        self._takes_effect = _gained_pools(after_move)
         if outlook:
             self._add_entries(outlook)
 
@@ -124,7 +128,8 @@ class HostEdits:
 
     def edits(self) -> list[Edit]:
         """Return those that have an entry even without effects."""
-        edits = [*self._options.values(), *(edit for edits in self._entries.values() for edit in edits)]
+        edits = [*self._options.values(), *(edit for edits in self._entries.values() for edit in edits),
+                 *self._takes_effect.values()]
         proxy = [module for module in self.changing if module.name == "kube_nat_chains" and module.plan_sha256]
         for name, (_sign, fields) in (self.services or {}).items() if proxy else ():
             # A plan for current endpoints lists their movement separately.
@@ -193,6 +198,8 @@ class HostEdits:
 
     def _edits_of(self, change: Change, kind: str, module: str, name: str) -> list[Edit]:
         """Return the edits for a cause that the node has found."""
+        if self._is_of_moved_jump(change, kind, name):
+            return [self._takes_effect[change.family]]
         if kind == DRIFT:
             return [_DRIFT]
         if kind in (OPTION, STATE):
@@ -204,6 +211,11 @@ class HostEdits:
             edits = [self._service_edit(service)] if service else self._with_same_pod(change)
         other_objects = Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))
         return edits or [_unknown(_NO_RECORD) if kind == UNRECORDED else other_objects]
+
+    def _is_of_moved_jump(self, change: Change, kind: str, name: str) -> bool:
+        """The place of a jump is no option, so the node takes its move for the repair of drift."""
+        has_no_edit = kind in (DRIFT, UNRECORDED) and name not in self._entries
+        return has_no_edit and change.family in self._takes_effect and OF_SOURCES.issuperset(change.effects)
 
     def _service_edit(self, name: str) -> Edit:
         return Edit(EntryKind.SERVICE, self._service_names.get(name, name))
@@ -258,6 +270,13 @@ class HostEdits:
             return Edit(EntryKind.OBJECT, "objects of the cluster")
         has_same_objects = all(module.has_same_objects for module in self.changing if module.plan_sha256)
         return _DRIFT if has_same_objects else _unknown(_NO_RECORD)
+
+
+def _gained_pools(effects: Sequence[EntryEffect]) -> dict[str, Edit]:
+    """Return the edit for the pools that begin to have their effect, by family."""
+    gained = [effect for effect in effects if effect.is_gained and effect.kind == EffectKind.POOL]
+    return {family: Edit(EntryKind.EFFECTIVE, title_of([effect for effect in gained if effect.family == family]),
+                         detail=_TAKES_EFFECT) for family in sorted({effect.family for effect in gained})}
 
 
 def _unknown(reason: str) -> Edit:

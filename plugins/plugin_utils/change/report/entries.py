@@ -34,6 +34,11 @@ class EntryKind(TextEnum):
     BROKEN = "broken expectation"
     UNMET = "unmet expectation"
     UNCHECKED = "unknown expectation"
+    #: A pool whose effect begins because Calico's jump moves.
+    EFFECTIVE = "takes effect"
+    #: Pools, floating IPs or blocked ranges that do not do what they are for, or of which that is unknown.
+    INEFFECTIVE = "without effect"
+    UNTRACED = "unknown effect"
     DRIFT = "drift"
     #: A package, a kernel module, a sysctl, a file, a unit or the agent.
     HOST = "host"
@@ -42,10 +47,13 @@ class EntryKind(TextEnum):
 
 
 _SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", EntryKind.BROKEN: "!",
-          EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?", EntryKind.HOST: CHANGED}
-_NO_EDITS = {EntryKind.DRIFT: "drift", EntryKind.HOST: "changes of the host",
+          EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?", EntryKind.HOST: CHANGED, EntryKind.EFFECTIVE: CHANGED,
+          EntryKind.INEFFECTIVE: "!", EntryKind.UNTRACED: "?"}
+_NO_EDITS = {EntryKind.EFFECTIVE: "pools that take effect", EntryKind.DRIFT: "drift",
+             EntryKind.HOST: "changes of the host", EntryKind.INEFFECTIVE: "entries without effect",
              EntryKind.UNKNOWN: "unknown effects or causes"}
 OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
+OF_MISSING_EFFECTS = (EntryKind.INEFFECTIVE, EntryKind.UNTRACED)
 
 
 class EffectLine(NamedTuple):
@@ -206,7 +214,7 @@ def _wrapped(line: str) -> list[str]:
 
 def count_of(entries: Sequence[Entry]) -> str:
     """Return a text such as ``5 edits, 2 with losses``, without notes and expectations; empty without entries."""
-    counted = [entry for entry in entries if entry.kind not in (EntryKind.NOTE, *OF_EXPECTATIONS)]
+    counted = [entry for entry in entries if entry.kind not in (EntryKind.NOTE, EntryKind.UNTRACED, *OF_EXPECTATIONS)]
     if not counted:
         return ""
     edits, losing = sum(bool(entry.edits) for entry in counted), sum(entry.is_loss for entry in counted)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -36,6 +36,7 @@ from ..pin.module_changes import change_keys, stored_review
 from ..records.host_changes import HostChanges, Pins
 from .causes import HostEdits
 from .containers import ContainerReview, container_review
+from .effect_entries import missing_effect_entries, redundant_pool_notes
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry, EntryKind
 from .expectations import CheckedExpectation, checked_expectations
@@ -132,6 +133,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     groups: dict[str, Group] = {}
     evidence: dict[str, HostEvidence] = {}
     alone: dict[str, Group] = {}
+    moving_jumps: set[str] = set()
     for record in hosts:
         host, modules = record.host, record.modules
         if record.error:
@@ -151,12 +153,17 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         if any(module.has_obstacle for module in modules):
             fleet.unwritable.append(host)
         alone[host] = _of_one_host(record)
+        if record.joint.moves_jump:
+            moving_jumps.add(host)
         _add_to_group(fleet, groups, record)
     if fleet.wrong_cluster:
         fleet.hashes = {}
     fleet.groups = sort_groups(groups.values())
     _add_verdict(fleet, evidence, remarks)
-    _add_summary(fleet, alone, evidence, remarks)
+    _add_summary(fleet, alone, evidence, remarks, moving_jumps)
+    has_all_hosts = _has_read_all(fleet, has_all_hosts)
+    fleet.entries += [*missing_effect_entries(fleet.verdict, fleet.entries, has_all_hosts),
+                      *redundant_pool_notes(evidence)]
     _add_choice(fleet)
     _add_expectations(fleet, has_all_hosts)
     return fleet
@@ -183,10 +190,12 @@ def _add_choice(fleet: Fleet) -> None:
                                    fleet.beside_proxy, shows_hosts=False))
 
 
+def _has_read_all(fleet: Fleet, has_all_hosts: bool) -> bool:
+    return has_all_hosts and not fleet.failed and (not fleet.containers or fleet.containers.has_all_hosts)
+
+
 def _add_expectations(fleet: Fleet, has_all_hosts: bool) -> None:
-    if fleet.containers and not fleet.containers.has_all_hosts:
-        has_all_hosts = False
-    fleet.expectations = checked_expectations(fleet.verdict, has_all_hosts and not fleet.failed)
+    fleet.expectations = checked_expectations(fleet.verdict, has_all_hosts)
     of_expectations = [entry for expectation in fleet.expectations for entry in expectation.entries]
     fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
 
@@ -222,7 +231,7 @@ def _add_to_group(fleet: Fleet, groups: dict[str, Group], record: HostChanges) -
 
 
 def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str, HostEvidence],
-                 remarks: Remarks | None) -> None:
+                 remarks: Remarks | None, moving_jumps: Container[str]) -> None:
     verdict = fleet.verdict
     for group in (*fleet.groups, *alone.values()):
         group.taken_over = verdict.taken_over
@@ -232,7 +241,8 @@ def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str
                 fleet.losses.setdefault(host, []).append(harm.key)
     fleet.warnings.update(unused_warnings(verdict))
     outlooks = {host: known.outlook for host, known in evidence.items() if known.outlook}
-    edits = {host: HostEdits(host, group.modules, group.traffic(PLAN), outlooks.get(host), remarks is not None)
+    edits = {host: HostEdits(host, group.modules, group.traffic(PLAN), outlooks.get(host), remarks is not None,
+                             evidence[host].effects.entries if host in moving_jumps else ())
              for host, group in alone.items()}
     # The rules of a preview stand for those of any node.
     nodes = FleetNodes.of({host: group.modules for host, group in alone.items() if remarks is None})

@@ -21,6 +21,7 @@ from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
 from ...common.report.values import first_of
 from ..judge.verdict import Harm, Risk
+from .entries import OF_MISSING_EFFECTS
 from .fleet import Fleet
 from .refusal import harm_texts, refusal, refusal_texts, with_advice
 
@@ -59,6 +60,7 @@ def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False)
     refused = {host for harm in _refused(fleet, is_preview) for host in harm.hosts}
     lines = [(f"{entry.label.replace('Loss', 'LOSS')}: {'. Warning: '.join([text, *entry.warnings])}", set(entry.hosts))
              for entry in fleet.entries if entry.is_loss for text in entry.texts]
+    lines += _effect_lines(fleet)
     gaps: dict[str, list[str]] = {}
     for harm in fleet.verdict.refused:
         if harm.risk != Risk.LOSS:
@@ -75,6 +77,12 @@ def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False)
                 yield _accepted_case(host, group.changed, texts, reasons, fail_on)
     yield from (expectation.case() for expectation in fleet.expectations)
     yield from error_cases(fleet.failed)
+
+
+def _effect_lines(fleet: Fleet) -> list[tuple[str, set[str]]]:
+    """Return the lines about entries without effect, and about unknown ones, each with its hosts. They fail no case."""
+    return [(". Warning: ".join([entry.text, *entry.warnings]), set(entry.hosts))
+            for entry in fleet.entries if entry.kind in OF_MISSING_EFFECTS and not entry.is_loss]
 
 
 def _details(group: Group) -> list[str]:

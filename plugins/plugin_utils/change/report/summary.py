@@ -19,6 +19,7 @@ from ..judge.verdict import Risk, Verdict
 from .calico_entries import floating_ip_entry, pool_entry, range_entry
 from .causes import CausedChange, Edit, HostEdits
 from .change_warnings import warnings_of
+from .effect_entries import lost_effect_entries
 from .effect_lines import effect_lines
 from .entries import EffectLine, Entry, EntryKind
 from .node_entries import FleetNodes, gone_node_entries, new_node_entries, retired_node_entries
@@ -45,7 +46,7 @@ def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], v
     entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
     if remarks:
         entries = with_remarks(entries, remarks, list(hosts))
-    entries = with_rulings([*entries, *_missing_losses(entries, verdict)], verdict)
+    entries = with_rulings([*entries, *_lost_effects(entries, verdict), *_missing_losses(entries, verdict)], verdict)
     return sorted(_joined(entries), key=lambda entry: (not entry.is_loss, not entry.is_in_use))
 
 
@@ -201,6 +202,14 @@ def _gaps(own: HostEdits, is_new: bool) -> Iterator[tuple[str, bool]]:
         yield traffic.unfinished, False
 
 
+def _lost_effects(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entry]:
+    """Yield the entries for the lost effects, except where the edit of a floating IP has their reason."""
+    stated = {(entry.names[0], host) for entry in entries if entry.kind == EntryKind.FLOATING_IP and not entry.lost_rows
+              for host in entry.hosts}
+    return lost_effect_entries(harm for harm in verdict.harms
+                               if any((harm.subject, host) not in stated for host in harm.hosts))
+
+
 def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entry]:
     """Yield an entry for each loss of the verdict that no edit has."""
     shown: dict[str, set[str]] = defaultdict(set)
@@ -208,7 +217,7 @@ def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entr
         for subject in (*entry.subjects, *entry.services) if entry.is_loss else ():
             shown[subject].update(entry.hosts)
     for harm in verdict.harms:
-        has_own_entry = harm.remark or harm.broken
+        has_own_entry = harm.remark or harm.broken or harm.lost_effect
         if harm.is_of_bridge:
             is_loss = harm.risk == Risk.LOSS
             yield Entry(EntryKind.OPTION if is_loss else EntryKind.UNKNOWN, f"bridge {harm.subject}", harm.hosts,

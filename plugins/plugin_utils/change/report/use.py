@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ....module_utils.messages import join_first
 from ....module_utils.reconcile.outlook_fields import THE_OUTSIDE, FoundUse, UsedPath
-from ....module_utils.trace.compare.effects import OF_SOURCES
+from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from .causes import CausedChange, HostEdits
@@ -20,6 +20,8 @@ from .entries import ADDED, Entry, EntryKind, LossUse, counted_as
 _MAX_NAMES = 3
 #: Paths, each with the change that loses it.
 _Paths = Sequence[tuple[CausedChange, UsedPath]]
+#: Changes, each with the hosts that will see another source, and with that source.
+_NewSources = list[tuple[CausedChange, str, str]]
 
 
 def with_use(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
@@ -50,15 +52,32 @@ def with_new_sources(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
     seen = [(row, receivers, source) for row in entry.harmless_rows if not OF_SOURCES.isdisjoint(row.change.effects)
             for receivers, source in hosts[row.host].use.get("sources", {}).get(row.change.key, ())
             if receivers not in nodes]
+    if entry.is_own_range:
+        seen = _without_own_range(entry, seen, hosts)
     if not seen:
         return entry
-    rows, all_receivers, sources = zip(*seen, strict=True)
-    use = with_use(entry._replace(lost_rows=rows), hosts).use
-    if entry.is_own_range and not (use and use.connections):
-        return entry
-    who = THE_OUTSIDE if THE_OUTSIDE in all_receivers else first_of(sorted(all_receivers))
-    text = f"{who} will see {first_of(sorted(sources))} as the source, which needs a route back and may meet a firewall"
+    use = with_use(entry._replace(lost_rows=[row for row, _receivers, _source in seen]), hosts).use
+    text = f"{_who_sees(seen)} as the source, which needs a route back and may meet a firewall"
     return entry._replace(warnings=[*entry.warnings, f"{text}; {use.text}" if use else text])
+
+
+def _without_own_range(entry: Entry, seen: _NewSources, hosts: Mapping[str, HostEdits]) -> _NewSources:
+    """Leave out that a new pool ends the masquerading towards its range, unless a connection shows a host there."""
+    within = [row for row, _receivers, _source in seen if Effect.MASQUERADED not in row.change.effects]
+    if with_use(entry._replace(lost_rows=within), hosts).is_in_use:
+        return seen
+    return [(row, receivers, source) for row, receivers, source in seen if Effect.MASQUERADED in row.change.effects]
+
+
+def _who_sees(seen: _NewSources) -> str:
+    """Return a text such as ``10.0.0.0/8 will see the addresses of nodes``, with one part for each set of receivers."""
+    by_source = defaultdict(set)
+    for _row, receivers, source in seen:
+        by_source[source].add(receivers)
+    by_receivers = defaultdict(list)
+    for source, named in sorted(by_source.items()):
+        by_receivers[THE_OUTSIDE if THE_OUTSIDE in named else first_of(sorted(named))].append(source)
+    return first_of((f"{who} will see {first_of(sources)}" for who, sources in by_receivers.items()), ", and ")
 
 
 def _paths_of(entry: Entry, counting: Mapping[str, FoundUse]) -> _Paths:

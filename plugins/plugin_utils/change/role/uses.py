@@ -17,6 +17,7 @@ from ..judge.evidence import JointResult
 from ..pin.pins import joined_pins
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, VerdictNotes
+from ..report.entries import OF_MISSING_EFFECTS
 from ..report.fleet import Fleet, judge_fleet
 from ..report.refusal import unused_warnings
 
@@ -49,7 +50,8 @@ class UseReview(NamedTuple):
     def counted(self) -> dict[str, Counter[str]]:
         """Return what each of the statistics counts."""
         fleet = self.fleet
-        return {"changes": Counter(entry.title for entry in fleet.entries),
+        return {"changes": Counter(entry.title for entry in fleet.entries
+                                   if entry.is_loss or entry.kind not in OF_MISSING_EFFECTS),
                 "losses": Counter(entry.title for entry in fleet.entries if entry.is_loss),
                 "changed_hosts": Counter(fleet.changed_hosts), "failed_hosts": Counter(list(fleet.failed))}
 

@@ -59,6 +59,16 @@ class MappedPods:
         addresses = [*(floating.internal.text for floating in self._given), *others]
         return sorted(self._index.unused(addresses)) if addresses else []
 
+    def addresses(self) -> list[str]:
+        """Return the floating IPs of all mappings."""
+        return [*(mapping.external.text for mapping in self._named), *(given.external.text for given in self._given)]
+
+    def elsewhere(self, node: str) -> dict[str, tuple[str, str]]:
+        """Return pod and Node by floating IP, for the named pods that run on another Node than this one."""
+        located = ((mapping, self._index.find(mapping.pod)) for mapping in self._named)
+        return {mapping.external.text: (printable(mapping.pod), printable(pod.node)) for mapping, pod in located
+                if pod.node not in ("", node) and mapping.external.family in pod.addresses}
+
     def names(self, rules: Mapping[str, str]) -> dict[str, str]:
         """Return the pod of each floating IP, as far as it is known. ``rules``: the internal address of each."""
         owners = self._index.names_by_address()

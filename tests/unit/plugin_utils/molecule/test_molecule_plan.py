@@ -314,6 +314,17 @@ def test_a_floating_ip_for_a_misspelled_pod_fails():
         "the export has no running pod mail/smpt-0 with such an address"}
 
 
+@pytest.mark.parametrize("lacking", [{"calico_nat_floating_ip_mappings": []}, {"calico_nat_floating_ip": False}])
+def test_a_floating_ip_fails_if_the_host_of_its_pod_lacks_the_mapping(lacking):
+    def reasons(host):
+        hosts = {"node1": kept.VARIABLES, "node2": kept.VARIABLES, host: {**kept.VARIABLES, **lacking}}
+        return [reason for check, reason in make_plan(kept.ITEMS, hosts, Settings()).checks.failed
+                if check.kind == "floating IP"]
+
+    assert reasons("node2") == ["its pod mail/smtp-0 is on node2, whose inventory lacks the mapping"]
+    assert not reasons("node1")
+
+
 @pytest.mark.parametrize("external", [kept.FLOATING_IP, "198.51.100.11"])
 def test_an_expectation_for_a_floating_ip_is_sent_whatever_the_mapping_says(external):
     plan = kept_proxy_plan(
