@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
     Fate,
     Handover,
     NodePaths,
+    OuterLink,
     Start,
     Target,
     Way,
@@ -109,3 +110,21 @@ def test_the_count_names_the_nodes_that_were_not_traced():
     verdict = Verdict(expectations=judge_expectations({"node1": paths_of(ways, ways)}))
     assert count_expectations(checked_expectations(verdict, has_all_hosts=False)) == (
         "1 expectation: 1 met as far as traced (not traced on node[2-3])")
+
+
+@pytest.mark.parametrize(("expected", "near", "far", "reason"), [
+    (False, {"is_masqueraded": True}, {}, "by node1"), (False, {}, {"is_masqueraded": True}, "on node2, by node2"),
+    (True, {}, {}, "by node1"),
+    (None, {"translated_by": "a rule"}, {}, "a rule leads it to 10.244.2.1"),
+    (None, {}, {"translated_by": "a rule"}, "on node2, a rule leads it to 10.244.2.1")])
+def test_a_reason_names_the_node_that_has_its_rule(expected, near, far, reason):
+    address = "10.244.2.1"
+    way = Way(Fate.PASSES, sources=(0, 9), destinations=network_ranges(address), receivers=[address])
+    sent = way._replace(source_reason="by node1", handover=Handover("eth0", "192.0.2.1", 80, ("node2",)), **near)
+    start = Start("web", BothSides([sent]), protocol="tcp", receivers=["10.244.2.9"] if expected is None else [])
+    arrival = Arrival(Target([address], "tcp", 80), "eth0", BothSides([way._replace(source_reason="by node2", **far)]))
+    links = [OuterLink("eth0", "ipv4", [], ())]
+    results = judge_expectations({
+        "node1": NodePaths([EntryPaths(ENTRY._replace(masqueraded=expected), [start])], "node1", links=links),
+        "node2": NodePaths([], "node2", links=links, arrivals=[arrival])})
+    assert [(result.host, result.reason) for result in results if result.grade] == [("node1", reason)]

@@ -36,6 +36,13 @@ class Graded(NamedTuple):
     is_partial: bool = False
     #: These nodes, if it is met.
     untraced: tuple[str, ...] = ()
+    #: The host whose rule the reason names, if that can be another one than ``host``.
+    rule_host: str = ""
+
+    def reason_for(self, host: str) -> str:
+        """Return the reason for a line about a host. It names the host that it describes, if that is another one."""
+        place = self.rule_host or self.host
+        return self.reason if place == host else f"on {place}, {self.reason}"
 
 
 _MET = Graded(Grade.MET)
@@ -54,8 +61,14 @@ def grade_ends(expectation: Expectation, start: Start, ends: Iterable[PathEnd]) 
     if worst.grade in (best, Grade.UNKNOWN):
         return worst
     if best <= Grade.UNKNOWN and all(other.way.condition for graded, other in grades if graded.grade > Grade.UNKNOWN):
-        return worst._replace(grade=Grade.UNKNOWN, reason=f"depending on {end.way.condition}, {worst.reason}")
+        return worst._replace(grade=Grade.UNKNOWN, reason=f"depending on {_condition(end, worst)}, {worst.reason}")
     return worst._replace(grade=min(worst.grade, Grade.PARTLY_FAILED), reason=f"in part, {worst.reason}")
+
+
+def _condition(end: PathEnd, graded: Graded) -> str:
+    """Return the condition of a path, with its host if the reason describes another one."""
+    place = end.condition_host or end.host
+    return end.way.condition if place == (graded.rule_host or end.host) else f"{end.way.condition} on {place}"
 
 
 def _misses_pod(start: Start, end: PathEnd) -> bool:
@@ -76,24 +89,26 @@ def _if_needed(expectation: Expectation, start: Start, end: PathEnd) -> Graded:
     if way.receivers:
         if _misses_pod(start, end):
             return Graded(Grade.FAILED, "no rule leads it to a pod")
-        if reason := _difference(expectation, start, end):
-            return Graded(Grade.DIFFERENT, reason)
+        if difference := _difference(expectation, start, end):
+            return difference
     return _MET if way.fate == Fate.PASSES else Graded(Grade.UNKNOWN, way.reason)
 
 
-def _difference(expectation: Expectation, start: Start, end: PathEnd) -> str:
+def _difference(expectation: Expectation, start: Start, end: PathEnd) -> Graded | None:
     way = end.way
     # Only the node of its pod translates a floating IP.
     if start.receivers and (way.translated_by or not end.untraced):
         for receiver in way.receivers:
             if receiver not in start.receivers:
-                return f"{way.translated_by or 'its route'} leads it to {receiver}"
+                return Graded(Grade.DIFFERENT, f"{way.translated_by or 'its route'} leads it to {receiver}",
+                              rule_host=end.translating_host)
     if start.is_cluster_ip and way.translated_by == BY_FLOATING_IP and not start.receivers:
-        return f"a floating IP has taken the cluster IP, and leads it to {way.receivers[0]}"
+        return Graded(Grade.DIFFERENT, f"a floating IP has taken the cluster IP, and leads it to {way.receivers[0]}",
+                      rule_host=end.translating_host)
     # A pod that reaches itself is always masqueraded.
     if expectation.masqueraded in (None, way.is_masqueraded) or list(way.receivers) == [start.source]:
-        return ""
-    return way.source_reason
+        return None
+    return Graded(Grade.DIFFERENT, way.source_reason, rule_host=end.source_host) if way.source_reason else None
 
 
 def _if_forbidden(start: Start, end: PathEnd) -> Graded:
@@ -110,7 +125,7 @@ def _if_forbidden(start: Start, end: PathEnd) -> Graded:
     if _misses_pod(start, end) and not way.is_local:
         where = "back, so it can run in a loop" if way.is_sent_back and start.client == OUTSIDE else "on"
         return Graded(Grade.DIFFERENT, f"no rule blocks it, and the node sends it {where}")
-    return Graded(Grade.FAILED, f"it gets through to {_receiver(end)}")
+    return Graded(Grade.FAILED, f"it gets through to {_receiver(end)}", rule_host=end.translating_host)
 
 
 def _receiver(end: PathEnd) -> str:

@@ -138,10 +138,11 @@ class _EntryJudge:
             return
         old_ends = self._fleet.ends(self._fleet.before, host, start, is_after=False)
         if start.address in self._fleet.released and not any(end.way.translated_by for end in ends):
-            yield self._result(host, start, after._replace(reason="the pod of the floating IP has left its node"))
+            yield self._result(host, start, after._replace(reason="the pod of the floating IP has left its node",
+                                                           rule_host=""))
             return
         if start.missing_endpoints:
-            after = after._replace(reason=start.missing_endpoints)
+            after = after._replace(reason=start.missing_endpoints, rule_host="")
         breaks = list(self._breaks(host, start, old_ends, _counted(ends)) if self._has_pods(start, ends)
                       else self._lost_pods(host, start, old_ends, after))
         yield from breaks
@@ -226,13 +227,14 @@ class _EntryJudge:
         result = self._result(host, start, after)._replace(is_broken=True, scope=_scope(start.label, after.grade))
         if after.host == host or start.is_new or self._grade(self._fleet.after, host, start, False).grade <= before:
             return result
-        return result._replace(host=after.host, client=result.client or host, reason=after.reason, scope=_ARRIVING)
+        return result._replace(host=after.host, client=result.client or host, reason=after.reason_for(after.host),
+                               scope=_ARRIVING)
 
     def _result(self, host: str, start: Start, after: Graded) -> ExpectationResult:
         names_client = start.client == PODS and start.source != self._expectation.source
         return self._empty._replace(host=host, grade=Grade.UNKNOWN if after.is_partial else after.grade,
                                     label=start.label, client=start.source if names_client else "",
-                                    reason=after.reason if after.host == host else f"on {after.host}, {after.reason}")
+                                    reason=after.reason_for(host))
 
     def _of_receivers(self) -> Iterator[ExpectationResult]:
         """Yield a break for each destination that no sender can reach any more, because some were not read."""

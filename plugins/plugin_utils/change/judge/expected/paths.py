@@ -29,6 +29,10 @@ class PathEnd(NamedTuple):
     way: Way
     #: The Node to which it goes on, if the run has no trace of that.
     untraced: str = ""
+    #: The hosts whose rules ``source_reason``, ``translated_by`` and ``condition`` describe; empty for ``host``.
+    source_host: str = ""
+    translating_host: str = ""
+    condition_host: str = ""
 
 
 class _Step(NamedTuple):
@@ -203,11 +207,20 @@ def _after(first: PathEnd, rest: PathEnd) -> PathEnd:
         near.fate == Fate.UNKNOWN and far.fate != Fate.PASSES)
     deciding = rest if is_decided_later else first
     keeps_reason = near.source_reason and (near.is_masqueraded or not far.is_masqueraded)
+    of_source = first if keeps_reason else rest
     return PathEnd(deciding.host, far._replace(
         fate=deciding.way.fate, reason=deciding.way.reason, condition=near.condition or far.condition,
         translated_by=near.translated_by or far.translated_by, is_masqueraded=near.is_masqueraded or far.is_masqueraded,
-        sources=near.sources, destinations=near.destinations,
-        source_reason=near.source_reason if keeps_reason else far.source_reason), rest.untraced)
+        sources=near.sources, destinations=near.destinations, source_reason=of_source.way.source_reason),
+        rest.untraced, *_hosts_of_rules(first, rest, of_source))
+
+
+def _hosts_of_rules(first: PathEnd, rest: PathEnd, of_source: PathEnd) -> tuple[str, str, str]:
+    """Return ``source_host``, ``translating_host`` and ``condition_host`` for a path with two parts."""
+    translating = first if first.way.translated_by else rest
+    conditional = first if first.way.condition else rest
+    return (of_source.source_host or of_source.host, translating.translating_host or translating.host,
+            conditional.condition_host or conditional.host)
 
 
 def _family(address: str) -> str:
