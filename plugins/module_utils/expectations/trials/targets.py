@@ -114,7 +114,7 @@ class TargetFinder:
         if any(text == expectation.text and label in ("", new.label) for text, label in self._order.accepted):
             return "its break is accepted"
         if new.address in self._order.released:
-            return f"the pod of the floating IP {new.address} is gone"
+            return f"the pod of the floating IP {new.address} has left its node, and no node of this run has it"
         return ""
 
     def _target(self, expectation: Expectation, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:

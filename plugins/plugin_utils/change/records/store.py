@@ -21,6 +21,7 @@ from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
 from ..judge.expected.grades import Grade
+from ..judge.floating_ips import FleetFloatingIP
 from ..judge.verdict import Ruling, Verdict
 from .host_changes import HostChanges
 
@@ -47,9 +48,8 @@ class VerdictNotes(NamedTuple):
         return cls([harm.broken.connections for harm in verdict.harms
                     if harm.broken and harm.ruling == Ruling.ACCEPTED],
                    [floating.address for floating in verdict.floating_ips
-                    if floating.is_released and not floating.joined],
-                   {floating.address: [*floating.left, *floating.joined] for floating in verdict.floating_ips
-                    if floating.left and floating.joined},
+                    if floating.is_released and not floating.after],
+                   {floating.address: hosts for floating in verdict.floating_ips if (hosts := _moved_on(floating))},
                    sorted({result.text for result in verdict.expectations
                            if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}))
 
@@ -58,6 +58,13 @@ class VerdictNotes(NamedTuple):
         breaks = [connections for connections in later.accepted_breaks if connections not in self.accepted_breaks]
         return VerdictNotes([*self.accepted_breaks, *breaks], sorted({*self.released, *later.released}),
                             {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}))
+
+
+def _moved_on(floating: FleetFloatingIP) -> list[str]:
+    """Return the hosts whose rules change because a floating IP moves. Its new host can still have an older rule."""
+    new_hosts = [*floating.joined, *floating.with_other_pod]
+    follows_pod = floating.is_released and floating.after
+    return [*floating.left, *new_hosts] if floating.left and (new_hosts or follows_pod) else []
 
 
 @dataclass

@@ -221,7 +221,8 @@ class _EntrySummary:
     def _about_route(self, text: str) -> str:
         failures = first_of(self.unrouted.values(), "; ")
         if not self.new_nodes:
-            return f"warning: {failures}, and no new node of the floating IP has reached its pod ({text})"
+            return (f"warning: {failures}, and no new node of the floating IP has reached its pod. Check the pod, and "
+                    f"that the route leads to its node ({text})")
         return (f"warning: the floating IP works on {compact_hosts(sorted({*self.new_nodes}))}, but still needs its "
                 f"route: {failures} ({text})")
 
