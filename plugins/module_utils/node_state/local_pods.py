@@ -11,6 +11,7 @@ from ipaddress import ip_address, ip_network
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.pod_namespaces import find_namespaces
+from ..netfilter.kernel.routes import PAIRS, Route
 from .parts.network import NETWORK, Network
 from .state import NodeState
 
@@ -25,7 +26,8 @@ def absent_pods(node: NodeState, addresses: Sequence[str], needs_all: bool = Fal
 
     The network namespaces of the pods tell that best. A pod with a virtual machine has its address only in a route. If
     no namespace is visible, a pod on a bridge can have any address of that bridge. ``needs_all``: that also holds if
-    the bridges have more pods than are visible.
+    the bridges have more pods than are visible, and without any namespace only routes to single pods are evidence.
+    Cilium and Open vSwitch have one route to all pods of the node.
     """
     try:
         with ExitStack() as cleanup:
@@ -33,10 +35,32 @@ def absent_pods(node: NodeState, addresses: Sequence[str], needs_all: bool = Fal
     except NetfilterError:
         return []
     visible = len(set(namespaces.values()))
+    if needs_all and not visible:
+        addresses = [address for address in addresses if _would_have_route(node.read(NETWORK), address)]
     counts_bridges = not visible or (needs_all and visible < _bridged_pods(node.read(NETWORK)))
     return [address for address in addresses if (
         namespaces[address].is_abandoned if address in namespaces
         else not _is_behind_link(node.read(NETWORK), address, counts_bridges))]
+
+
+def _would_have_route(network: Network, address: str) -> bool:
+    """Return whether a pod with this address would have a host route, as far as the other routes show that."""
+    wanted = ip_address(address)
+    routes = [(ip_network(route.network, strict=False), route)
+              for route in network.routes.get(f"ipv{wanted.version}", ())]
+    wider = [route for destination, route in sorted(routes, key=lambda pair: -pair[0].prefixlen)
+             if wanted in destination and destination.num_addresses > 1]
+    # Calico has such a route for each block of the node.
+    if wider and wider[0].type == "blackhole":
+        return True
+    # Cilium has a host route to its own gateway, on the link that leads to all pods.
+    shared_links = {name for route in wider for _gateway, name in route.next_hops}
+    pod_links = {name for name, link in network.links.items() if link.kind in PAIRS} - shared_links
+    return any(_leads_into(route, pod_links) for destination, route in routes if destination.num_addresses == 1)
+
+
+def _leads_into(route: Route, links: set[str]) -> bool:
+    return route.type == "unicast" and any(name in links and not gateway for gateway, name in route.next_hops)
 
 
 def _bridged_pods(network: Network) -> int:

@@ -14,6 +14,7 @@ from ...node_state.local_pods import absent_pods
 from ...node_state.parts.network import NETWORK
 from ...trace.model.ranges import intersect
 from ...trace.model.routing import UNICAST
+from ..cause import NOT_DIAGNOSED
 from ..check import Check
 from ..view import LOCAL_POD, NodeView
 
@@ -29,8 +30,12 @@ def _floating_ips(view: NodeView) -> Iterator[Finding]:
              for rule in model.chains[chain]]
     mappings = {external: internal for external, internal in mappings_in(rules).items() if _is_here(view, internal)}
     absent = absent_pods(view.state, list(mappings.values()), needs_all=True)
+    # A pod has no namespace for a moment while it restarts.
+    restarting = {address for pod in view.workloads.pods if not pod.is_settled for address in pod.addresses}
     for external, internal in mappings.items():
-        if internal in absent:
+        if internal in absent and internal in restarting:
+            yield NOT_DIAGNOSED.finding("the pod of the floating IP is starting or ending", [external])
+        elif internal in absent:
             yield FLOATING_IP_DEAD.finding(f"the floating IP leads to {internal}, but this node has no such pod",
                                            [external])
 
