@@ -19,8 +19,11 @@ from ..agent.session import run_session
 from ..blanks import is_blank, read_blanks
 from ..cluster.fields import ObjectError
 from ..cluster.input import with_one_file
+from ..felix.effects.records import EffectKind
+from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import text_of
 from ..messages import first_names, printable
+from ..netfilter.errors import NetfilterError
 from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
@@ -30,10 +33,13 @@ from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..system.saved_firewall import saved_rule_warnings
-from ..trace.compare.traffic import TrafficEffects
+from ..trace.compare.traffic import RulesChange, TrafficEffects
 from .last_rules import offer_last_rules
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of
+
+_KINDS_OF_ENTRIES = {"calico_masq": EffectKind.POOL, "floating_ip": EffectKind.FLOATING_IP,
+                     "service_loop_block": EffectKind.BLOCKED_RANGE}
 
 
 class OpenResult(NamedTuple):
@@ -100,6 +106,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
     offer_last_rules(definition, options, context.node)
+    effects: dict[str, Any] = {}
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)
@@ -107,6 +114,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
             context.warnings += future_node.package_warnings(result.plans[0].name)
         if result.summary and not options.saves:
             context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
+        if open_results is None and definition.name in _KINDS_OF_ENTRIES and options.state == "present":
+            effects = _entry_effects(_KINDS_OF_ENTRIES[definition.name], result, context)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
 
@@ -119,7 +128,28 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         result = _with_obstacle(_with_held_addresses(result, definition.name), definition.has_services)
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
-    return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
+    findings = findings_of(definition.name, result) if options.check_mode and result.summary else None
+    return {**result.to_json(findings), **effects}
+
+
+def _entry_effects(kind: EffectKind, result: RunResult, context: RunContext) -> dict[str, Any]:
+    """Return the field ``entry_effects`` of a single task, and add its warnings. A role traces all modules at once."""
+    from ..felix.effects.judge import node_effects
+    from ..felix.effects.warnings import effect_warnings, effects_field
+    from ..reconcile.whole_run import JointChange
+    if not result.plans or context.options.saves:
+        return {}
+    try:
+        joint = JointChange(context.node, (CALICO_TABLE,))
+        for plan in result.plans:
+            joint.follow(plan)
+    except NetfilterError as error:
+        context.warnings.append(f"the effects of the entries are unknown: {error}")
+        return {}
+    changes = [RulesChange(change.after, change.after) for change in joint.changes]
+    effects = [effect for effect in node_effects(context.node, changes).entries if effect.kind == kind]
+    context.warnings += effect_warnings(effects)
+    return {"entry_effects": effects_field(effects)}
 
 
 def _warnings_about_node(module: str, options: ModuleOptions, is_step: bool) -> list[str]:

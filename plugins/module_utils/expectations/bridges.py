@@ -51,10 +51,10 @@ def _namespaces_in(network: Ranges, family: str) -> list[Ranges]:
 
 def hairpin_stop(rules: FamilyRules, bridge: str) -> Way | None:
     """Return what happens to a packet that must leave on the port on which it came; None if it passes."""
-    is_off = [port.hairpin is False for port in _ports(rules, bridge)]
-    if not any(is_off):
+    lacks_hairpin = rules.lacks_hairpin(bridge)
+    if lacks_hairpin is False:
         return None
-    if all(is_off) and not rules.routing.links[bridge].promiscuous:
+    if lacks_hairpin:
         return Way(Fate.BLOCKED, f"the pod is its own endpoint, and hairpin mode is off on the bridge {bridge}")
     return Way(Fate.UNKNOWN, f"the pod is its own endpoint, and its port of {bridge} may lack hairpin mode")
 

@@ -64,14 +64,16 @@ def shown_entries(rules: RuleSet) -> dict[str, dict[str, str]]:
                              for cidr, action in _in_chain([rules], "filter", names.CIDR_BLOCK, _blocks)}}
 
 
+def rules_of_chain(rules: RuleSet, table: str, chain: str) -> list[str]:
+    """Return the rules of one of Calico's chains, in both backends of iptables and in nftables."""
+    return [*(rule for name, content in rules.iptables.items() if name.partition(" ")[0] == table
+              for rule in content.chains.get(chain, ())),
+            *calico_table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules]
+
+
 def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callable[[str], list[Any]]) -> list[Any]:
-    """Return what a pattern finds in the rules of a chain, in both backends of iptables and in nftables."""
-    texts: list[str] = []
-    for rules in rule_sets:
-        texts += [rule for name, content in rules.iptables.items() if name.partition(" ")[0] == table
-                  for rule in content.chains.get(chain, ())]
-        texts += calico_table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules
-    return [match for rule in texts for match in find(rule)]
+    """Return what a pattern finds in the rules of a chain."""
+    return [match for rules in rule_sets for rule in rules_of_chain(rules, table, chain) for match in find(rule)]
 
 
 def _of_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, kind: str) -> list[AddressName]:

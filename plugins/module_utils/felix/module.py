@@ -25,6 +25,7 @@ from .address_names import address_names
 from .desired import ManagerRules
 from .detect.rules_on_node import in_nftables, table_error
 from .ip_pools import Pool
+from .iptables.jump_places import with_placed_jumps
 from .iptables.state import render_state
 from .nftables.state import render_part
 from .options import CalicoOptions
@@ -52,7 +53,8 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState, with
     others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
                                  address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE),
-                                 too_new_sets=partial(sets_to_repair, options, node, with_repairs, states.warnings))
+                                 too_new_sets=partial(sets_to_repair, options, node, with_repairs, states.warnings),
+                                 placed=partial(with_placed_jumps, options, node, others))
     is_both = replaces_other_dataplane(options, node)
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables

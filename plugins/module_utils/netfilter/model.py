@@ -24,6 +24,8 @@ HEAD = "head"
 LAST = "last"
 INSERT = "insert"
 APPEND = "append"
+#: The jump stands between the foreign rules that it names.
+BETWEEN = "between"
 
 
 class Chain(NamedTuple):
@@ -51,10 +53,13 @@ class Jump(NamedTuple):
     #: The chain that contains the rule, such as ``PREROUTING``.
     parent: str
     rule: str
-    #: ``HEAD``, ``LAST``, ``INSERT`` or ``APPEND``.
+    #: ``HEAD``, ``LAST``, ``INSERT``, ``APPEND`` or ``BETWEEN``.
     position: str = HEAD
     #: With ``INSERT``: whether a missing jump is inserted below foreign jumps to tolerated targets, or above them.
     below_tolerated: bool = True
+    #: With ``BETWEEN``: the foreign rules that must be above it, and those that must be below it.
+    follows: frozenset[str] = frozenset()
+    precedes: frozenset[str] = frozenset()
 
 
 class RankedRule(NamedTuple):

@@ -33,13 +33,14 @@ PROXY_TABLE = "kube-proxy"
 _IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
 
-def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) -> tuple[RuleSet, list[str]]:
+def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = (),
+                   with_proxy_table: bool = True) -> tuple[RuleSet, list[str]]:
     """Return the rules, sets and routes of a node, and a note for each table that cannot be read.
 
     ``addresses``: those of a node whose state has none. Raises ``BackendError`` if no rules were saved, and
     ``NetfilterError`` if they cannot be read.
     """
-    network, native = node.read(NETWORK), node.native_tables(family)
+    network, native = node.read(NETWORK), _native_tables(node, family, with_proxy_table)
     if not node.has(NETWORK) and not native:
         node.tools(family)
     of_iptables = read_node_rules(node, family)
@@ -72,6 +73,10 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
     if not routing and not node.is_live and node.has(INTERFACES):
         rules.saved_interfaces = union(map(interface_names, node.read(INTERFACES)))
     return rules, notes
+
+
+def _native_tables(node: NodeState, family: str, with_proxy_table: bool) -> list[tuple[str, str]]:
+    return [(kind, name) for kind, name in node.native_tables(family) if with_proxy_table or name != PROXY_TABLE]
 
 
 def _find_set(node: NodeState, name: str) -> CurrentSet | None:

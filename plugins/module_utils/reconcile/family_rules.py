@@ -31,13 +31,14 @@ class FamilyRules:
     """One family of a node. Raises ``NetfilterError``."""
 
     def __init__(self, node: NodeState, sides: Sequence[RuleSet], sysctls: Sequence[str], pods: Sequence[str],
-                 node_addresses: Sequence[str]) -> None:
+                 node_addresses: Sequence[str], network: Network | None = None, with_proxy_table: bool = True) -> None:
         """``sides``: the tables that modules write, before and after the run. ``pods``: those that must have a link.
 
-        ``sysctls``: those that the run switches on. ``before`` has their present values.
+        ``sysctls``: those that the run switches on. ``before`` has their present values. ``network``: replaces
+        that of the node.
         """
-        family, network = sides[0].family, node.read(NETWORK)
-        rules, self.gaps = read_all_rules(node, family)
+        family, network = sides[0].family, network or node.read(NETWORK)
+        rules, self.gaps = read_all_rules(node, family, with_proxy_table=with_proxy_table)
         if not rules.routing:
             raise NetfilterError(self.gaps[-1] if self.gaps else "the routes are unknown")
         self.family, self.surroundings = family, Surroundings.of(network, family)
@@ -78,6 +79,13 @@ class FamilyRules:
     def links_to(self, addresses: Ranges) -> list[str]:
         """Return the links that the routes to some addresses use."""
         return [name for name, behind in self.behind.items() if name and intersect(behind, addresses)]
+
+    def lacks_hairpin(self, bridge: str) -> bool | None:
+        """Return whether a bridge drops the packets that must leave on their own port; None if some ports do."""
+        is_off = [link.hairpin is False for link in self.routing.links.values() if link.master == bridge]
+        if not any(is_off):
+            return False
+        return True if all(is_off) and not self.routing.links[bridge].promiscuous else None
 
     def subnets(self, link: str) -> Ranges:
         """Return the networks of a link's addresses."""

@@ -8,6 +8,7 @@ It masquerades packets from an IP pool with ``natOutgoing`` to addresses outside
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 
 from ...messages import short_repr
@@ -17,13 +18,19 @@ from ...netfilter.rules.addresses import Network
 from .. import names, shared_chains
 from ..desired import AddressSet, ManagerRules, RuleChain, net_set
 from ..ip_pools import Pool
-from ..options import MasqueradeOptions, NatOptions
+from ..options import BPF, POOLS_AND_HOSTS, MasqueradeOptions, NatOptions
 from ..rule import DESTINATION, OUT, RETURN, SOURCE, InSet, Interface, Marked, Match, Ports, Protocol, Rule, Snat, jump
 
 _OWNED_CHAINS = frozenset((names.NAT_OUTGOING,))
 _OWNED_SET_IDS = (names.MASQ_POOLS, names.NETWORK_POOLS, names.ALL_POOLS)
 #: Names from before Calico 2, which masqueraded only IPv4.
 _OLD_SETS = frozenset(("felix-masq-ipam-pools", "felix-all-ipam-pools"))
+# These read the rules of both dataplanes.
+_translates = re.compile(r"-j (MASQUERADE|SNAT)\b|counter (masquerade|snat)\b").search
+_address = re.compile(r"(?:--to-source|snat to) ([0-9.]+)").search
+_ports = re.compile(r"(?:--to-ports |masquerade to :?|(?:--to-source|snat to) [0-9.]+:)(\d+(?:-\d+)?)").search
+_interface = re.compile(r'(?:^| )(?:-o |oifname ")([^ "]+)').search
+_is_random = re.compile(r"--random-fully|fully-random").search
 
 
 def desired_rules(pools: Iterable[Pool], options: MasqueradeOptions, family: str,
@@ -54,6 +61,30 @@ def unmasqueraded_flows(pools: Iterable[Pool], options: MasqueradeOptions, famil
     return [FlowSelector(family, frozenset(), 0, frozenset(), "pods of the pools",
                          "flows that began before their rules are not masqueraded", untranslated=True,
                          masquerading=(masqueraded, tuple(pool.network.text for pool in own if not pool.lb_only)))]
+
+
+def settings_in(rules: Iterable[str]) -> dict[str, str]:
+    """Return the options that the rules of ``cali-nat-outgoing`` show."""
+    settings = {}
+    not_random = set()
+    for rule in rules:
+        if not _translates(rule):
+            continue
+        if address := _address(rule):
+            settings["nat_outgoing_address"] = address[1]
+        if ports := _ports(rule):
+            settings["nat_port_range"] = ports[1].replace("-", ":")
+        if interface := _interface(rule):
+            settings["interface_filter"] = interface[1].replace("*", "+")
+        if names.ALL_HOSTS in rule:
+            settings["exclusions"] = POOLS_AND_HOSTS
+        if "-m mark " in rule:
+            settings["dataplane"] = BPF
+        if not _is_random(rule):
+            not_random.add("SNATFullyRandom=false" if address else "MASQFullyRandom=false")
+    if not_random:
+        settings["feature_detect_override"] = ",".join(sorted(not_random))
+    return settings
 
 
 def _owned_sets(family: str, all_hosts: bool) -> frozenset[str]:

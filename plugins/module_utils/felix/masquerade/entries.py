@@ -18,18 +18,12 @@ from ..entries.kind import Contents, EntryKind
 from ..entries.listing import Listing
 from ..fields import overlap
 from ..ip_pools import Pool, read_pools
-from ..options import BPF, POOLS_AND_HOSTS, MasqueradeOptions
-from .chains import absent_rules, desired_rules
+from ..options import POOLS_AND_HOSTS, MasqueradeOptions
+from .chains import absent_rules, desired_rules, settings_in
 from .objects import read_hosts
 
 #: The newest version whose set of pools has the id ``ALL_POOLS``.
 _WITH_ALL_POOLS = "3.32.0"
-# These read the rules of both dataplanes.
-_translates = re.compile(r"-j (MASQUERADE|SNAT)\b|counter (masquerade|snat)\b").search
-_address = re.compile(r"(?:--to-source|snat to) ([0-9.]+)").search
-_ports = re.compile(r"(?:--to-ports |masquerade to :?|(?:--to-source|snat to) [0-9.]+:)(\d+(?:-\d+)?)").search
-_interface = re.compile(r'(?:^| )(?:-o |oifname ")([^ "]+)').search
-_is_random = re.compile(r"--random-fully|fully-random").search
 
 
 def _read(options: MasqueradeOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
@@ -73,25 +67,9 @@ def _parse(listing: Listing) -> Contents:
 def _settings(listing: Listing) -> dict[str, Any]:
     """Return the options that the rules show."""
     settings: dict[str, Any] = {"max_ipset_size": listing.set_size} if listing.set_size else {}
-    not_random = set()
-    for rule in listing.lines(names.NAT_OUTGOING):
-        if not _translates(rule):
-            continue
-        if address := _address(rule):
-            settings["nat_outgoing_address"] = address[1]
-        if ports := _ports(rule):
-            settings["nat_port_range"] = ports[1].replace("-", ":")
-        if interface := _interface(rule):
-            settings["interface_filter"] = interface[1].replace("*", "+")
-        if names.ALL_HOSTS in rule:
-            settings.update(exclusions=POOLS_AND_HOSTS,
-                            hosts=[host.text for host in _members(listing, names.ALL_HOSTS)])
-        if "-m mark " in rule:
-            settings["dataplane"] = BPF
-        if not _is_random(rule):
-            not_random.add("SNATFullyRandom=false" if address else "MASQFullyRandom=false")
-    if not_random:
-        settings["feature_detect_override"] = ",".join(sorted(not_random))
+    settings.update(settings_in(listing.lines(names.NAT_OUTGOING)))
+    if "exclusions" in settings:
+        settings["hosts"] = [host.text for host in _members(listing, names.ALL_HOSTS)]
     return settings
 
 

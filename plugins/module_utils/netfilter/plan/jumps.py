@@ -7,7 +7,7 @@ The position of a jump (``model.py``) says whether it may stand below or above f
 
 kube-proxy inserts a missing jump, but never moves an existing one, so its position is not compared. Otherwise, we and
 other programs would keep moving our jumps to the top. Calico's jumps are put where Felix puts them. Its jump in
-POSTROUTING comes last, after kube-proxy has cleared its mark.
+POSTROUTING comes last, after kube-proxy has cleared its mark. ``felix/effects/places.py`` can choose other places.
 
 A jump at the top or at the end is written without reference to foreign rules, which their owners can delete at any
 time. An undo puts a jump below the foreign rule that it followed, and leaves newer foreign rules where they are.
@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
-from ..model import APPEND, HEAD, INSERT, LAST, DesiredTable, Jump
+from ..model import APPEND, BETWEEN, HEAD, INSERT, LAST, DesiredTable, Jump
 from ..rules.meaning import same_rule
 from ..rules.text import target_of, without_comment
 
@@ -59,7 +59,7 @@ def place_jumps(rules: Sequence[str], jumps: Sequence[Jump], ours: AbstractSet[s
                 family: str) -> Placement:
     """Return a chain with all ``jumps`` in their places and without other rules that lead to a chain of ``ours``."""
     roles = [_role(rule, jumps, ours, family) for rule in rules]
-    kept = _kept_jumps(roles, jumps)
+    kept = _kept_jumps(rules, roles, jumps)
     #: Role and text of each rule.
     result = [(role, rule) for index, (role, rule) in enumerate(zip(roles, rules)) if index in kept or role == _FOREIGN]
     existing = {role for role, _rule in result}
@@ -111,18 +111,24 @@ def _role(rule: str, jumps: Sequence[Jump], ours: AbstractSet[str], family: str)
     return _STALE if target in ours else _FOREIGN
 
 
-def _kept_jumps(roles: Sequence[int], jumps: Sequence[Jump]) -> frozenset[int]:
+def _kept_jumps(rules: Sequence[str], roles: Sequence[int], jumps: Sequence[Jump]) -> frozenset[int]:
     """Return the indexes of all rules that are a desired jump in the right place."""
     foreign = [index for index, role in enumerate(roles) if role == _FOREIGN]
     kept: dict[int, int] = {}
     for index, role in enumerate(roles):
         if role in (_FOREIGN, _STALE) or role in kept:
             continue
-        position = jumps[role].position
-        if foreign and ((position == HEAD and index > foreign[0]) or (position == LAST and index < foreign[-1])):
-            continue
-        kept[role] = index
+        if _is_in_place(jumps[role], [rules[other] for other in foreign if other < index],
+                        [rules[other] for other in foreign if other > index]):
+            kept[role] = index
     return frozenset(kept.values())
+
+
+def _is_in_place(jump: Jump, above: Sequence[str], below: Sequence[str]) -> bool:
+    if jump.position == BETWEEN:
+        # A rule can be on both sides. Its first copy decides.
+        return jump.precedes.isdisjoint(above) and jump.follows.intersection(below).issubset(above)
+    return not ((jump.position == HEAD and above) or (jump.position == LAST and below))
 
 
 def _index_of_missing(role: int, jump: Jump, rules: Sequence[tuple[int, str]],
@@ -130,6 +136,8 @@ def _index_of_missing(role: int, jump: Jump, rules: Sequence[tuple[int, str]],
     """Return where to insert a jump: at the bottom, or at the top below the jumps that precede it."""
     if jump.position in (APPEND, LAST):
         return len(rules)
+    if jump.position == BETWEEN:
+        return next((index for index, (_role, rule) in enumerate(rules) if rule in jump.precedes), len(rules))
     may_follow = tolerated_targets if jump.position == INSERT and jump.below_tolerated else ()
     for index, (other, rule) in enumerate(rules):
         if not 0 <= other < role and not (other == _FOREIGN and target_of(rule).startswith(may_follow)):

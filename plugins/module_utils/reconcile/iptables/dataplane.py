@@ -65,6 +65,8 @@ class IptablesDataplane(NamedTuple):
     too_new_sets: Callable[[FamilyState], Mapping[str, int]] = lambda _state: {}
     #: What the Services claim, for the effects on traffic.
     claims: ClaimsAt | None = None
+    #: Return the desired state with the final places of its jumps, given a plan and all rules that it would leave.
+    placed: Callable[[PlannedChange, Callable[[], RuleSet]], DesiredState] = lambda change, _rules: change.state.desired
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""

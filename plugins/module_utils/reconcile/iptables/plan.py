@@ -32,7 +32,7 @@ from ..context import RunContext
 from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences
 from ..failure import Undo
-from ..node_rules import native_parts, nftables_tables
+from ..node_rules import native_parts, nftables_tables, read_node_rules
 from ..traffic import known_pods
 from .apply import apply_all
 from .change import FamilyState, PlannedChange
@@ -54,6 +54,7 @@ class IptablesPlan:
         with self._timer.phase("plan"):
             #: The plan for each family.
             self.changes = [_plan(state, context.warnings) for state in states]
+            self.changes = [self._with_placed_jumps(change) for change in self.changes]
             for change in () if self._options.is_audit or self._options.saves else self.changes:
                 _check_readable(change, may_replace=context.applied_backends is not None)
             # This is for those who review a write. Audits and the node agent do not repeat it.
@@ -62,6 +63,14 @@ class IptablesPlan:
                     context.warnings += bypass_warnings(state.current.dump.tables, state.desired)
         #: The rules at the end of the run. None if they were not read completely.
         self.rules: Sequence[CurrentRules] | None = [one.state.current for one in self.changes]
+
+    def _with_placed_jumps(self, change: PlannedChange) -> PlannedChange:
+        def rules_after() -> RuleSet:
+            rules = read_node_rules(self._node, change.state.desired.family)
+            return self.rules_around(RulesChange(rules, rules)).after
+
+        desired = self._dataplane.placed(change, rules_after)
+        return change if desired is change.state.desired else _plan(change.state._replace(desired=desired), [])
 
     def __bool__(self) -> bool:
         return any(self.changes)

@@ -1,0 +1,183 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides for each entry of a node whether it is in effect, without effect or unknown."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+
+from ...messages import one_line
+from ...netfilter.errors import NetfilterError
+from ...node_state.state import NodeState
+from ...trace.compare.traffic import RulesChange
+from ...trace.evaluate.connection import with_doubt
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.ranges import ANY, Ranges, intersect, subtract, union
+from ...trace.model.rules import SNAT
+from ...trace.model.values import network_ranges
+from . import reasons
+from .floating_ips import floating_ip_effects
+from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections, unmapped
+from .outcomes import GradedWay, WayGrade, certain_misses, graded_ways
+from .programs import author_of, is_of_policy
+from .records import EffectKind, EffectState, EntryEffect, NodeEffects, PodStop
+from .traced_node import TracedNode
+
+_NO_LINKS = "the node has no route on which its packets could leave"
+
+
+class _Side(NamedTuple):
+    """The node before or after a run."""
+
+    rules: RuleSet
+    entries: CalicoEntries
+    connections: Mapping[tuple[EffectKind, str], Sequence[IntendedConnection]]
+
+
+def node_effects(node: NodeState, changes: Sequence[RulesChange], sysctls: Sequence[str] = ()) -> NodeEffects:
+    """Return the effects of the entries that a node has after a run. What cannot be traced is unknown.
+
+    ``changes``: the rules of each family before and after the run, with Calico's table in nftables. ``sysctls``: those
+    that the run sets to 1.
+    """
+    families = [_of_family(node, change, sysctls) for change in changes]
+    return NodeEffects([effect for family in families for effect in family.entries],
+                       [stop for family in families for stop in family.stops_before],
+                       [stop for family in families for stop in family.stops_after])
+
+
+def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str]) -> NodeEffects:
+    entries = CalicoEntries({}, {}, {})
+    try:
+        entries = CalicoEntries.of(change.after)
+        if not entries.keys:
+            return NodeEffects()
+        traced = TracedNode(node, change, entries, sysctls)
+        before = after = _side(traced, traced.rules.after, entries)
+        if traced.rules.before is not traced.rules.after:
+            before = _side(traced, traced.rules.before, CalicoEntries.of(change.before))
+        effects = [*_of_networks(traced, before, after), *floating_ip_effects(
+            node, traced, entries, None if before is after else before.entries)]
+        stops = list(_pod_stops(traced, after))
+        return NodeEffects([_with_gaps(effect, traced) for effect in effects],
+                           stops if before is after else list(_pod_stops(traced, before)), stops)
+    except NetfilterError as error:
+        return NodeEffects([EntryEffect(kind, entry, change.after.family, EffectState.UNKNOWN, one_line(error))
+                            for kind, entry in entries.keys])
+
+
+def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries) -> _Side:
+    connections = defaultdict(list)
+    for connection in intended_connections(entries, traced.links):
+        connections[connection.kind, connection.entry].append(connection)
+    return _Side(rules, entries, connections)
+
+
+def _with_gaps(effect: EntryEffect, traced: TracedNode) -> EntryEffect:
+    if effect.state == EffectState.IN_EFFECT and traced.rules.gaps:
+        return effect._replace(state=EffectState.UNKNOWN, reason=traced.rules.gaps[0])
+    return effect
+
+
+def _ways(traced: TracedNode, rules: RuleSet, connections: Iterable[IntendedConnection]) -> list[GradedWay]:
+    return [way for connection in connections for way in graded_ways(traced, rules, connection)]
+
+
+def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[EntryEffect]:
+    """Yield the effects of pools and blocked ranges."""
+    for key in after.entries.keys:
+        if key[0] == EffectKind.FLOATING_IP:
+            continue
+        effect = EntryEffect(*key, after.rules.family, EffectState.UNKNOWN)
+        if key[0] == EffectKind.POOL and "dataplane" in after.entries.settings:
+            yield effect._replace(reason="Calico's eBPF programs select the packets")
+            continue
+        ways = _ways(traced, after.rules, after.connections[key])
+        effect = _judged(effect, ways, traced, after)
+        yield effect if before is after else _compared(effect, ways, traced, before, after)
+
+
+def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side: _Side) -> EntryEffect:
+    if misses := certain_misses(ways):
+        return effect._replace(state=EffectState.WITHOUT_EFFECT, reason=reasons.of_misses(misses, side.rules))
+    hits = [way for way in ways if way.grade == WayGrade.HIT]
+    if open_way := next((way for way in ways if way.grade in (WayGrade.MISS, WayGrade.UNKNOWN)), None):
+        return effect._replace(reason=reasons.of_unknown(open_way))
+    if doubt := next(filter(None, map(partial(_doubt, side.rules), hits)), ""):
+        return effect._replace(reason=doubt)
+    if hits or (not ways and traced.links.to_hosts and not _asks_for_source(effect, side.entries)):
+        return effect._replace(state=EffectState.IN_EFFECT)
+    if stopped := next((way for way in ways if not way.exchange.works), None):
+        return effect._replace(reason=f"the packets of its pods are {reasons.of_stop(stopped.exchange, side.entries)}")
+    return effect._replace(reason=_NO_LINKS)
+
+
+def _asks_for_source(effect: EntryEffect, entries: CalicoEntries) -> bool:
+    return effect.kind == EffectKind.POOL and entries.pools[effect.entry]
+
+
+def _doubt(rules: RuleSet, way: GradedWay) -> str:
+    """Return the program on a link that can take packets past the rules; usually an empty text."""
+    if way.exchange.works:
+        doubted = with_doubt(rules, way.exchange)
+        return "" if doubted.works else doubted.deciding_step.rule
+    doubts = rules.routing.stack.doubts(way.packets.in_interface) if rules.routing else ()
+    return next((f"{doubt} is not evaluated" for doubt in doubts), "")
+
+
+def _compared(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, before: _Side,
+              after: _Side) -> EntryEffect:
+    """Add what the run does to an effect."""
+    key = effect.kind, effect.entry
+    if key not in before.entries.keys:
+        is_candidate = effect.state == EffectState.IN_EFFECT and _asks_for_source(effect, after.entries)
+        old = _ways(traced, before.rules, after.connections[key]) if is_candidate else []
+        return effect._replace(done_by=_other_author(old))
+    old = _ways(traced, before.rules, before.connections[key])
+    is_same_entry = before.connections[key] == after.connections[key]
+    return effect._replace(is_lost=_become_hits(certain_misses(ways), old),
+                           is_gained=is_same_entry and _become_hits(certain_misses(old), ways))
+
+
+def _become_hits(misses: Sequence[GradedWay], other_side: Sequence[GradedWay]) -> bool:
+    hits = [way for way in other_side if way.grade == WayGrade.HIT]
+    return any(miss.result != hit.result and miss.meets(hit) for miss in misses for hit in hits)
+
+
+def _other_author(ways: Sequence[GradedWay]) -> str:
+    """Return the program that gives the pods of a new pool their source already; an empty text if none does."""
+    hits = [way for way in ways if way.grade == WayGrade.HIT and way.connection.aim == Aim.GETS_SOURCE]
+    authors = {author_of(step) for way in hits if (step := way.exchange.last_step(SNAT))}
+    if len(authors) != 1:
+        return ""
+    author = authors.pop()
+    # The other addresses get their rule together with their pod.
+    pods = union(way.packets.source for way in hits) if author.has_rule_per_pod else ANY
+    is_complete = not any(way.grade in (WayGrade.MISS, WayGrade.UNKNOWN) and intersect(way.packets.source, pods)
+                          for way in ways)
+    return author.name if is_complete and author.name != "Calico" else ""
+
+
+def _pod_stops(traced: TracedNode, side: _Side) -> Iterator[PodStop]:
+    hosts = unmapped(side.entries, union(traced.links.to_hosts.values()))
+    pools = union(map(network_ranges, side.entries.pools))
+    clients = list(traced.links.pods_in(pools)) or list(traced.links.pods_in(ANY))
+    stopped: dict[str, list[Ranges]] = defaultdict(list)
+    reached: list[Ranges] = []
+    with suppress(NetfilterError):
+        for way in _ways(traced, side.rules, (
+                IntendedConnection(EffectKind.POOL, "", Aim.ENDS, ClientKind.PODS, link, pods, hosts)
+                for link, pods in clients if hosts)):
+            step = way.exchange.deciding_step
+            if way.grade == WayGrade.HIT and step.table and not is_of_policy(step):
+                stopped[reasons.of_stop(way.exchange, side.entries)].append(way.packets.destination)
+            else:
+                reached.append(way.packets.destination)
+        for reason, parts in stopped.items():
+            if destinations := subtract(union(parts), union(reached)):
+                yield PodStop(side.rules.family, destinations, reason)

@@ -1,0 +1,186 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Places the jumps to Calico's chains in iptables by their effect, on a node without Felix.
+
+Felix's place is the default: the end of POSTROUTING, and the top of the other chains. If another program's rule in
+POSTROUTING overrules an entry there, the jump goes directly above that rule. A jump stays where it is as long as the
+connections of all entries end as they would in that place. For example, this POSTROUTING has no drift:
+
+    -j KUBE-POSTROUTING       the jump must stay below it
+    -j cali-POSTROUTING
+    -j FLANNEL-POSTRTG        at the end, the pods would not get their NAT address
+
+A foreign rule for some destinations or ports, or one that gives single pods another address, is an exception that
+somebody has made on purpose. It moves no jump.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property, lru_cache
+
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.backend import LEGACY_SUFFIX
+from ...netfilter.kernel.iptables import LEGACY
+from ...netfilter.model import BETWEEN, HEAD, LAST, Jump, SharedChain, Table
+from ...node_state.state import NodeState
+from ...trace.compare.traffic import RulesChange
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.packets import Observer
+from ...trace.model.ranges import contains
+from ...trace.model.values import INTERNET, address_number
+from .. import names
+from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
+from .outcomes import (
+    ALL_PORTS,
+    GradedWay,
+    WayGrade,
+    answers_by_class,
+    certain_misses,
+    graded_ways,
+    masquerading_address,
+)
+from .records import MISPLACED
+from .traced_node import TracedNode
+
+#: A place must not depend on whether the same run has switched these on yet.
+_SYSCTLS = ("net.ipv4.conf.all.forwarding", "net.ipv6.conf.all.forwarding", "net.bridge.bridge-nf-call-iptables",
+            "net.bridge.bridge-nf-call-ip6tables")
+#: Whether each shared chain matters to a connection.
+_CONCERNS: dict[str, Callable[[IntendedConnection], bool]] = {
+    names.PREROUTING: lambda connection: connection.aim == Aim.REACHES_POD and connection.client != ClientKind.NODE,
+    names.OUTPUT: lambda connection: connection.client == ClientKind.NODE,
+    names.POSTROUTING: lambda connection: connection.aim == Aim.GETS_SOURCE or connection.client == ClientKind.ITSELF,
+    names.FORWARD: lambda connection: connection.aim == Aim.ENDS}
+
+
+class JumpPlaces:
+    """One table of one family, with the rules that a run leaves."""
+
+    def __init__(self, node: NodeState, read_rules: Callable[[], RuleSet], table: str, backend: str) -> None:
+        self._node, self._read_rules, self._name, self._backend = node, read_rules, table, backend
+        self._traced = lru_cache(maxsize=None)(lambda with_services: TracedNode(
+            node, RulesChange(self._rules, self._rules), self._entries, _SYSCTLS, with_services))
+
+    @cached_property
+    def _rules(self) -> RuleSet:
+        return self._read_rules()
+
+    @property
+    def _table(self) -> str:
+        """The name of the table among those of both backends."""
+        legacy_name = self._name + LEGACY_SUFFIX
+        return legacy_name if self._backend == LEGACY and legacy_name in self._rules.tables else self._name
+
+    @cached_property
+    def _entries(self) -> CalicoEntries:
+        return CalicoEntries.of(self._rules)
+
+    def place(self, shared: SharedChain, foreign: Sequence[str], current: int | None, lowest: int) -> Jump:
+        """Return the jump to a shared chain with its position. If that cannot be traced, it is Felix's.
+
+        A place is the number of ``foreign`` rules above the jump. ``current``: None if the jump is missing.
+        ``lowest``: the first place that is allowed.
+        """
+        jump = shared.jumps[0]
+        default = 0 if jump.position == HEAD else len(foreign)
+        try:
+            traced = self._traced(shared.name in (names.PREROUTING, names.OUTPUT))
+            chain = _ParentChain(traced, self._table, jump, foreign, [
+                connection for connection in intended_connections(self._entries, traced.links)
+                if _CONCERNS[shared.name](connection)])
+            if not traced.links.to_hosts or traced.rules.gaps or not chain.is_traced(default):
+                return jump
+            best = chain.best_place(lowest) if jump.position == LAST and lowest < default else default
+            if current is not None and current != best:
+                if chain.has_same_effect(current, best):
+                    best = current
+                elif chain.misses_more(current, best):
+                    self._node.facts.setdefault(MISPLACED, []).append(
+                        f"{self._rules.family}: another program's rule in chain {jump.parent} takes the packets of "
+                        f"{shared.name}")
+        except NetfilterError:
+            return jump
+        if best == default:
+            return jump
+        return jump._replace(position=BETWEEN, follows=frozenset(foreign[:best]),
+                             precedes=frozenset(foreign[best:]).difference(foreign[:best]))
+
+
+class _ParentChain:
+    """A built-in chain with the jump in any place. Methods raise ``NetfilterError``."""
+
+    def __init__(self, traced: TracedNode, table: str, jump: Jump, foreign: Sequence[str],
+                 connections: Sequence[IntendedConnection]) -> None:
+        self._traced, self._table, self._jump, self._foreign = traced, table, jump, foreign
+        self._connections = connections
+        self._rules_with = lru_cache(maxsize=None)(self._new_rules)
+        self._unobserved = lru_cache(maxsize=None)(
+            lambda place, connection: list(graded_ways(traced, self._rules_with(place), connection)))
+
+    def _new_rules(self, place: int) -> RuleSet:
+        rules = self._traced.rules.after
+        table = rules.iptables[self._table]
+        chain = [*self._foreign[:place], self._jump.rule, *self._foreign[place:]]
+        return rules.with_tables({**rules.tables,
+                                  self._table: Table({**table.chains, self._jump.parent: chain}, table.policies)})
+
+    def _ways(self, place: int, connection: IntendedConnection, observer: Observer | None) -> list[GradedWay]:
+        if observer is None:
+            return self._unobserved(place, connection)
+        return list(graded_ways(self._traced, self._rules_with(place), connection, observer))
+
+    def _any(self, test: Callable[[IntendedConnection, Observer | None], bool]) -> bool:
+        return any(answer for _connection, answer in answers_by_class(self._connections, test))
+
+    def is_traced(self, place: int) -> bool:
+        """Return False if nothing is known about one of the connections."""
+        return not self._any(lambda *traced: all(way.grade == WayGrade.UNKNOWN for way in self._ways(place, *traced)))
+
+    def has_same_effect(self, place: int, other: int) -> bool:
+        """Return whether all connections end alike with the jump in two places."""
+        def differs(connection: IntendedConnection, observer: Observer | None) -> bool:
+            others = self._ways(other, connection, observer)
+            return any(way.result != its.result and way.meets(its)
+                       for way in self._ways(place, connection, observer) for its in others)
+
+        return not self._any(differs)
+
+    def misses_more(self, place: int, other: int) -> bool:
+        """Return whether packets miss the aim of their entry in one place, and reach it in the other."""
+        return self._any(lambda *traced: any(self._helped(self._ways(place, *traced), other, *traced)))
+
+    def best_place(self, lowest: int) -> int:
+        """Return the last place in which no rule overrules an entry, as far as any place from ``lowest`` on helps."""
+        end = len(self._foreign)
+
+        def needed(connection: IntendedConnection, observer: Observer | None) -> int:
+            helped = self._helped(self._ways(end, connection, observer), lowest, connection, observer)
+            places = [self._winner(way) for way in helped if not self._is_exception(way)]
+            return min((place for place in places if place >= lowest), default=end)
+
+        return min((place for _connection, place in answers_by_class(self._connections, needed)), default=end)
+
+    def _helped(self, ways: list[GradedWay], other: int, connection: IntendedConnection,
+                observer: Observer | None) -> Iterator[GradedWay]:
+        if misses := certain_misses(ways):
+            hits = [way for way in self._ways(other, connection, observer) if way.grade == WayGrade.HIT]
+            yield from (miss for miss in misses if any(map(miss.meets, hits)))
+
+    def _winner(self, way: GradedWay) -> int:
+        """Return the index of the rule in which packets have left the chain."""
+        place = self._table, self._jump.parent
+        steps = [step for step in way.branch.all_steps() if (step.table, step.chain) == place]
+        return steps[-1].position - 1 if steps else -1
+
+    def _is_exception(self, miss: GradedWay) -> bool:
+        connection, packets, branch = miss.connection, miss.packets, miss.branch
+        if connection.aim != Aim.GETS_SOURCE:
+            return False
+        internet = address_number(INTERNET[self._traced.rules.family])
+        typical = internet if contains(connection.destinations, internet) else connection.destinations[0]
+        if not contains(packets.destination, typical) or packets.destination_port != ALL_PORTS:
+            return True
+        is_masqueraded = bool(branch.new_source) and branch.packets.source == masquerading_address(self._traced, branch)
+        return not is_masqueraded and packets.source != connection.sources
