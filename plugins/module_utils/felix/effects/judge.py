@@ -173,8 +173,7 @@ def _pod_stops(traced: TracedNode, side: _Side) -> Iterator[PodStop]:
         for way in _ways(traced, side.rules, (
                 IntendedConnection(EffectKind.POOL, "", Aim.ENDS, ClientKind.PODS, link, pods, hosts)
                 for link, pods in clients if hosts)):
-            step = way.exchange.deciding_step
-            if way.grade == WayGrade.HIT and step.table and not is_of_policy(step):
+            if way.grade == WayGrade.HIT and (step := way.exchange.deciding_step).table and not is_of_policy(step):
                 stopped[reasons.of_stop(way.exchange, side.entries)].append(way.packets.destination)
             else:
                 reached.append(way.packets.destination)
