@@ -6,7 +6,9 @@
 from __future__ import annotations
 
 import itertools
+import json
 import shutil
+from collections.abc import Mapping
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 from typing import Any
@@ -76,6 +78,17 @@ class Lab:
     def set_endpoints(self, service: str, *addresses: str) -> None:
         """Replace the endpoints of a Service. Does not wait for kube-proxy."""
         self.api.put(objects.endpoints(service, addresses))
+
+    def run_pod(self, namespace: str, name: str, address: str, host_ports: Mapping[int, int] | None = None) -> None:
+        """Create a Pod, or create it again. An address 10.244.N.x is on nodeN."""
+        ports = [{"hostPort": host_port, "containerPort": port, "protocol": protocol}
+                 for host_port, port in (host_ports or {}).items() for protocol in ("TCP", "UDP")]
+        spec = {"nodeName": f"node{address.split('.')[2]}",
+                "containers": [{"name": name, "image": "none", "ports": ports}]}
+        self.kubectl("-n", namespace, "delete", "pod", name, "--force", "--ignore-not-found")
+        self.kubectl("-n", namespace, "run", name, "--image=none", "--overrides", json.dumps({"spec": spec}))
+        self.kubectl("-n", namespace, "patch", "pod", name, "--subresource=status",
+                     "-p", json.dumps({"status": {"phase": "Running", "podIP": address}}))
 
     def churn(self, rate: float, services: int = len(objects.APPS)) -> AbstractContextManager[Churn]:
         """Change ``rate`` endpoints per second during a block, spread over so many Services."""

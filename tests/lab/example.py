@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import ExitStack
 
 from lab import readme
@@ -39,7 +40,10 @@ def start_old_pod(lab: Lab, old_server: ExitStack) -> None:
     """Give web1 a pod that ends with ``old_server``, and wait until all nodes use it."""
     old_server.enter_context(run_server(lab.network["pod1"], "old", 8080))
     lab.set_endpoints("web1", "10.244.1.20")
-    lab.exec("node1", "ip", "link", "set", "vpod1", "type", "bridge_slave", "hairpin", "on")
+    [link] = json.loads(lab.exec("pod1", "ip", "-json", "link", "show", "eth0"))
+    [port] = [port["ifname"] for port in json.loads(lab.exec("node1", "ip", "-json", "link"))
+              if port["ifindex"] == link["link_index"]]
+    lab.exec("node1", "ip", "link", "set", port, "type", "bridge_slave", "hairpin", "on")
     for number in NUMBERS:
         lab.wait_for_reply("old", f"pod{number}", "10.96.0.81", 80)
 

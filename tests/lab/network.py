@@ -16,6 +16,8 @@ from support.harness.node import Node, node
 
 NUMBERS = (1, 2, 3)
 CONTROLLER_ADDRESS = "192.0.2.1"
+#: The address of the host client, which is outside the cluster. It has no route to pods.
+OUTSIDE = "192.0.2.50"
 _GATEWAY = "192.0.2.254"
 _BRIDGE = "cni0"
 
@@ -62,11 +64,7 @@ class Network:
 
     def _connect(self, name: str, bridge: Node, address: str, gateway: str, backend: str = "nft") -> Node:
         host = self.hosts[name] = self._cleanup.enter_context(node(backend))
-        host.ip("link", "add", "eth0", "type", "veth", "peer", "name", f"v{name}", "netns", bridge.name)
-        bridge.ip("link", "set", f"v{name}", "master", _BRIDGE, "up")
-        host.ip("address", "add", f"{address}/24", "dev", "eth0")
-        host.ip("link", "set", "eth0", "up")
-        host.ip("route", "add", "default", "via", gateway)
+        _add_link(name, host, bridge, address, gateway)
         return host
 
 
@@ -74,12 +72,25 @@ def create_network(cleanup: ExitStack) -> dict[str, Node]:
     """Create the namespaces, and return them by their names in the lab."""
     network = Network(cleanup)
     network.add_host("ctl", CONTROLLER_ADDRESS)
-    network.add_host("client", "192.0.2.50")
+    network.add_host("client", OUTSIDE)
     pod_networks = {number: f"10.244.{number}.0/24" for number in NUMBERS}
     for number in NUMBERS:
         network.add_node(number, pod_networks, "legacy" if number == 2 else "nft")
         network.add_pods(number)
     return network.hosts
+
+
+def connect_pod(name: str, pod: Node, host: Node, address: str) -> None:
+    """Connect a pod that has lost its link to the bridge of its node."""
+    _add_link(name, pod, host, address, f"{address.rpartition('.')[0]}.1")
+
+
+def _add_link(name: str, host: Node, bridge: Node, address: str, gateway: str) -> None:
+    host.ip("link", "add", "eth0", "type", "veth", "peer", "name", f"v{name}", "netns", bridge.name)
+    bridge.ip("link", "set", f"v{name}", "master", _BRIDGE, "up")
+    host.ip("address", "add", f"{address}/24", "dev", "eth0")
+    host.ip("link", "set", "eth0", "up")
+    host.ip("route", "add", "default", "via", gateway)
 
 
 def _add_bridge(one: Node, address: str) -> None:

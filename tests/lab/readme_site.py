@@ -11,7 +11,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
 from contextlib import ExitStack
@@ -38,8 +37,6 @@ from support.samples.builders import endpoint_slice, service
 EXPORT, REVIEW, WRITE, UNDO = (command.strip().splitlines()[-1] for command in readme.COMMANDS)
 AGENT = "python3 /var/lib/nodenet/agent/nodenet.pyz"
 FOLLOW = "ansible-playbook -i inventory.yml metal.nodenet.follow"
-#: A host outside the cluster with a server. It has no route to pods.
-OUTSIDE = "192.0.2.50"
 _JOURNAL = """[Unit]
 DefaultDependencies=no
 Before=sysinit.target
@@ -143,14 +140,6 @@ class ReadmeSite(Lab):
         """Put node3 into the cluster, the inventory and the export."""
         self.join(3)
         self.type(f"sed -i 's/node2: }}/node2: , node3: }}/' inventory.yml; {EXPORT}").ok()
-
-    def run_pod(self, namespace: str, name: str, address: str) -> None:
-        """Create a Pod, or create it again. An address 10.244.N.x is on nodeN."""
-        self.kubectl("-n", namespace, "delete", "pod", name, "--force", "--ignore-not-found")
-        self.kubectl("-n", namespace, "run", name, "--image=none",
-                     "--overrides", json.dumps({"spec": {"nodeName": f"node{address.split('.')[2]}"}}))
-        self.kubectl("-n", namespace, "patch", "pod", name, "--subresource=status",
-                     "-p", json.dumps({"status": {"phase": "Running", "podIP": address}}))
 
     def start_smtp(self, number: int) -> None:
         """End the pod mail/smtp-0, and create it on a node. That node's server answers for it."""

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import pytest
 from lab import readme
-from lab.network import node_address
+from lab.network import OUTSIDE, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of
-from lab.readme_site import EXPORT, FOLLOW, OUTSIDE, REVIEW, UNDO, WRITE
+from lab.readme_site import EXPORT, FOLLOW, REVIEW, UNDO, WRITE
 from support.harness.manual_page import blocks_of, matches
 from support.packets.traffic import Reply
 

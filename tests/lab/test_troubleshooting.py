@@ -15,10 +15,10 @@ from datetime import UTC, datetime
 
 import pytest
 from lab.example import SITE
-from lab.network import node_address
+from lab.network import OUTSIDE, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of
-from lab.readme_site import AGENT, EXPORT, FOLLOW, OUTSIDE, REVIEW, UNDO, WRITE
+from lab.readme_site import AGENT, EXPORT, FOLLOW, REVIEW, UNDO, WRITE
 from support.harness.manual_page import blocks_of
 from support.harness.waiting import wait_until
 from support.packets.traffic import Reply

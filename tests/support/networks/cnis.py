@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import shutil
 import sys
@@ -106,7 +107,13 @@ class MasqueradingCni:
         pod = self.pods.pop(name)
         if pod.host_ports:
             self._call("DEL", name, pod.network, _portmap_configuration(pod))
-        self._call("DEL", name, pod.network, {**self._bridge_configuration(pod.addresses), "prevResult": pod.result})
+        try:
+            self._call("DEL", name, pod.network,
+                       {**self._bridge_configuration(pod.addresses), "prevResult": pod.result})
+        except AssertionError as error:
+            # After a flush with the backend nft, the plugin deletes the link and then misses the pod's chain.
+            if not re.search(r"Chain 'CNI-\w+' does not exist", str(error)):
+                raise
         return pod
 
     def recreate_pod(self, name: str) -> CniPod:
