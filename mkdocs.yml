@@ -80,6 +80,7 @@ nav:
       - Playbooks: playbooks.md
       - Codes: findings.md
       - Detection: detection.md
+      - The effect of entries: effects.md
       - Other programs: other-programs.md
       - Set up the controller: controller.md
       - Limits: limits.md

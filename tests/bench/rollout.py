@@ -4,7 +4,8 @@
 """Measure the README's ``site.yml``: ``python tests/bench/rollout.py [NODES [LATE_NODES]]`` (as root).
 
 Twelve nodes by default have 100 Services, Calico's masquerading and no pods. The edit blocks one range. Each figure is
-the CPU time of controller and nodes in one run with five forks, divided by that of one ``ping`` task.
+the CPU time of controller and nodes in one run with five forks, divided by that of one ``ping`` task. The last one is
+a check without changes after each node has got 200 floating IPs.
 
 Then 30 nodes by default have a pod each, which keeps connecting to a server. All get a harmless edit,
 and the last one also an outgoing address that the server drops. The figure is the longest outage of a pod.
@@ -38,6 +39,7 @@ VARIABLES = {
     "ansible_python_interpreter": "{{ inventory_dir }}/python-{{ inventory_hostname }}"}
 EDIT = {"calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}
 SERVER, PORT = "198.51.100.10", 5432
+FLOATING_IPS = 200
 
 
 def prepare(stack, nodes):
@@ -87,6 +89,21 @@ def costs(nodes):
         fleet.set_variables(**VARIABLES, **EDIT)
         row("review of one edit", "--check")
         assert f"{nodes} nodes: {nodes} changed" in row("its pinned write", "-e", "nodenet_plan=reports/review.json")
+        add_floating_ips(fleet)
+        row(f"{FLOATING_IPS} floating IPs, --check", "--check")
+
+
+def add_floating_ips(fleet):
+    """Give each node the routes of many pods, each with its floating IP, and write these."""
+    (fleet.folder / "host_vars").mkdir()
+    numbers = range(1, FLOATING_IPS + 1)
+    for at, (name, host) in enumerate(fleet.nodes.items(), 1):
+        host.exec("ip", "-batch", "-", text="\n".join(
+            f"link add cali{number} up type veth peer name pod{number}\nlink set pod{number} up\n"
+            f"route add 10.244.{at}.{number} dev cali{number}" for number in numbers))
+        fleet.write(f"host_vars/{name}.yml", {"calico_nat_floating_ip_mappings": [
+            {"external": f"198.18.{at}.{number}", "internal": f"10.244.{at}.{number}"} for number in numbers]})
+    measure(fleet, "site.yml", "-e", '{"node_probe_expectations": false, "node_refuse": []}')
 
 
 def fails(pod):

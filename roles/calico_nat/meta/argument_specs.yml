@@ -319,8 +319,11 @@ argument_specs:
             corresponds to C(chainInsertMode) in Felix.
           - V(insert) places the jumps before all other rules. V(append) adds them
             at the end, and accepts existing jumps at any position.
-          - The jump in the chain C(POSTROUTING) of the table nat is always the
-            last rule, as in Felix 3.28.2 and later.
+          - The jump in the chain C(POSTROUTING) of the table nat is the last rule,
+            as in Felix 3.28.2 and later.
+          - Without Felix, a jump also stays in another place with the same effect.
+            With V(insert), the one in C(POSTROUTING) goes above a rule that would
+            overrule an entry, such as the masquerading of a CNI.
           - It has no effect with O(calico_nat_masq_dataplane=nftables), where Calico
             has its own base chains.
           - Detected by default, from C(chainInsertMode).

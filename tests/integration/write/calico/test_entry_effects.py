@@ -80,6 +80,7 @@ def test_the_server_sees_the_nat_address_beside_a_cni_that_masquerades(site_with
     assert source(site, V4.outside, "second") == V4.nat
 
 
+@pytest.mark.guarantee(13)
 def test_the_jump_has_the_place_of_felix_if_it_has_its_effect_there(site_with):
     site = site_with("flannel")
     run(site, calico_masq, pools=POOLS)
