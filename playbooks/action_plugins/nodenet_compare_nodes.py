@@ -72,7 +72,7 @@ class ActionModule(Step):
 
     def _compare(self, cluster: str, judges_losses: bool) -> HostChanges:
         modules, window = NodeModules(self, self.variables, cluster), Window.of_host(self.host)
-        modules.counts_triable = window.tries_connections
+        modules.counts_triable, modules.is_reviewed = window.tries_connections, judges_losses
         if window.plan:
             modules.include_system()
         plan, failure = check_node(modules, window, judges_losses)

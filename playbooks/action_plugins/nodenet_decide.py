@@ -67,6 +67,7 @@ class ActionModule(Step):
         if window.has_current_endpoints or not arguments["was_compared"]:
             forget_values(self.host)
         modules = NodeModules(self, self.variables, arguments["cluster"])
+        modules.is_reviewed = True
         enter(JournalStep.PREPARE, self.host, StepStatus.SENT)
         failure = modules.look(demands_of_check(window))
         return modules.with_ansible_fields(failure or self._decide(modules, window, arguments))
@@ -95,7 +96,9 @@ class ActionModule(Step):
             return failure
         found = plan.record(self.host, modules.gate) if changes else HostChanges(self.host)
         found = found._replace(sent=modules.sent, sets_sysctls=sets_sysctls)
-        for warning in rollback_warnings(arguments["dir"], marks_of(found.modules)):
+        # With changes, the write returns the warnings about entries without effect.
+        of_entries = [] if changes else modules.checked_effect_warnings()
+        for warning in (*rollback_warnings(arguments["dir"], marks_of(found.modules)), *of_entries):
             Display().warning(printable(warning))
         begun = begin_write(modules, window, found, arguments["dir"])
         if begun.get("failed"):

@@ -40,6 +40,7 @@ class ActionModule(Step):
         settings = WindowSettings.of_host(self.host)
         current_endpoints = settings.value("nodenet_current_endpoints")
         modules = NodeModules(self, self.variables, cluster)
+        modules.is_reviewed = True
         modules.include_system()
         plan = NodePlan(dict(modules.run(Demands(is_judged_later=True, review=current_endpoints))))
         modules.note_machine()

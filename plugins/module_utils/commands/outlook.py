@@ -15,6 +15,8 @@ from ..expectations.node_check import NodeCheck
 from ..expectations.results import EXPECTED, TRIABLE, as_json, from_json
 from ..expectations.trials.records import TrialSet
 from ..felix.address_names import FLOATING_IPS, POOLS
+from ..felix.effects.judge import node_effects
+from ..felix.effects.records import EFFECTS, NodeEffects
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
@@ -43,12 +45,13 @@ _MOST_ROUTES = 1000
 
 
 def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations: Mapping[str, Any] | None = None,
-            edits: ModuleEdits | None = None) -> dict[str, Any]:
+            edits: ModuleEdits | None = None, effects: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
     ``runs``: the modules that change rules. ``traffic`` of the result is None unless there are several, or
     ``compares_all`` lifts the limit of destinations. ``expectations``: see ``ExpectationRequest.as_argument``.
-    With ``edits``, the result also has the causes of the effects.
+    With ``edits``, the result also has the causes of the effects. With ``effects``, it says whether the entries of
+    Calico's modules have theirs; its key ``sysctls`` has those that the run sets to 1.
     """
     source = [validated_run(expectations["module"], expectations["options"])] if expectations else []
     whole = begin_whole_run([*runs, *source])
@@ -65,16 +68,37 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     result = outlook_of(whole, whole.node, None)
     if changes:
         _add_effects(result, whole, changes, runs, compares_all, edits)
+    entries: dict[str, Any] = {}
+    if effects is not None:
+        entries = {EFFECTS: node_effects(whole.node, whole.changes, effects["sysctls"]).to_text(),
+                   "moves_jump": bool(runs) and any(map(_moves_jump, whole.changes))}
     if expectations:
         request, objects = from_json(expectations["request"]), objects_of_run(whole.node, *source[0])
         paths = {EXPECTED: as_json(NodeCheck(whole, request, objects).paths())}
         if not (runs and expectations.get("counts_triable")):
-            return {**result, **paths}
+            return {**result, **entries, **paths}
         from ..expectations.trials.clients import count_triable
         pod_networks = valid_networks(value_at(expectations["options"], "detect_local", "cidrs"))
         order = TrialSet(0, pools=list(result["after"].get(POOLS, ())), pod_networks=pod_networks)
-        return {**result, **paths, TRIABLE: count_triable(whole.node, request, objects, order)}
-    return dict(result)
+        return {**result, **entries, **paths, TRIABLE: count_triable(whole.node, request, objects, order)}
+    return {**result, **entries}
+
+
+def present_effects(sysctls: Sequence[str]) -> NodeEffects:
+    """Return what the entries do with the rules that the node has now. Raises ``NetfilterError``."""
+    whole = begin_whole_run([])
+    return node_effects(whole.node, whole.changes, sysctls)
+
+
+def _moves_jump(change: RulesChange) -> bool:
+    """Return whether the chain POSTROUTING of a nat table keeps some rules, but in another order."""
+    for name, table in change.after.iptables.items():
+        if name.partition(" ")[0] == "nat" and name in change.before.iptables:
+            old, new = (side.chains.get("POSTROUTING", ()) for side in (change.before.iptables[name], table))
+            kept = set(old).intersection(new)
+            if [rule for rule in dict.fromkeys(old) if rule in kept] != [rule for rule in new if rule in kept]:
+                return True
+    return False
 
 
 def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[RulesChange], runs: Sequence[ModuleRun],

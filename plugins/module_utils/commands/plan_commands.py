@@ -21,6 +21,7 @@ def main() -> None:
     module = AnsibleModule({"runs": {"type": "list", "elements": "dict"},
                             "compares_all": {"type": "bool", "default": False},
                             "edits": {"type": "dict"},
+                            "effects": {"type": "dict"},
                             "expectations": {"type": "raw"},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
@@ -29,4 +30,5 @@ def main() -> None:
     if params["request"]:
         exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
     runs = [validated_run(run["module"], run["options"]) for run in params["runs"]]
-    exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"], params["edits"]))
+    exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"], params["edits"],
+                                      params["effects"]))

@@ -24,6 +24,8 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER
+from ..finding import text_of
+from ..messages import printable
 from ..reconcile.context import WriteNeeded
 from ..reconcile.owner import is_followed_node
 from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
@@ -44,7 +46,8 @@ def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "int", "default": 0},
                             "outlook": {"type": "dict"}, "finds_lockouts": {"type": "bool"},
-                            "is_judged": {"type": "bool"}, "plans": {"type": "dict"}}, supports_check_mode=True)
+                            "is_judged": {"type": "bool"}, "plans": {"type": "dict"},
+                            "effects": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
@@ -57,9 +60,11 @@ def main() -> None:
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
     if request and request.get("bridge_calls"):
         run.find_cut_bridges(request["bridge_calls"])
+    effects = module.params["effects"]
+    effect_warnings = run.effect_warnings(steps, effects["sysctls"]) if effects and not outlook else []
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
               kube_proxy_mode=run.proxy_mode, warnings_before_write=run.warnings_before_write, outlook=outlook,
-              concerns_others=run.concerns_others, other_guard=_other_guard(steps))
+              concerns_others=run.concerns_others, other_guard=_other_guard(steps), effect_warnings=effect_warnings)
 
 
 def _other_guard(steps: Sequence[_Step]) -> _Result:
@@ -130,13 +135,27 @@ class _StepsRun:
             self._complete(None)
             return None
         # A real run gets here only if a verdict follows, which needs the entries and routes of each node.
-        is_needed_without_edits = request["expectations"] or self._is_real_run
+        is_needed_without_edits = request["expectations"] or self._is_real_run or request.get("is_reviewed")
         if len(edits) > 1 or (is_needed_without_edits and not edits):
             outlook = self._outlook(changing, request)
         self._complete(outlook)
         if len(edits) == 1 and request.get("is_summarised"):
             return self._outlook_of_one(changing[0], request)
         return outlook
+
+    def effect_warnings(self, steps: Sequence[_Step], sysctls: Sequence[str]) -> list[str]:
+        """Return the warnings about entries without effect; none unless all modules have run for real."""
+        modules = [step["name"] for step in steps if step["module"] in MODULE_ORDER]
+        if self.checked or any(self.results.get(name, _FAILED).get("failed") for name in modules):
+            return []
+        from ..felix.effects.warnings import effect_warnings
+        from .outlook import present_effects
+
+        try:
+            return [printable(text_of(warning)) for warning in effect_warnings(present_effects(sysctls).entries)]
+        except Exception as error:
+            # The result of a write must reach the controller.
+            return [printable(f"whether the pools, floating IPs and blocked ranges are in effect is unknown: {error}")]
 
     def find_cut_bridges(self, variables: Mapping[str, bool]) -> None:
         """Add what the sysctls of the run do to bridges. ``variables``: see ``switched_bridge_values``."""
@@ -169,7 +188,8 @@ class _StepsRun:
 
         runs = [validated_run(step["module"], self._options(step)) for step in changing]
         result, has_failed = outcome_of(partial(outlook, runs, bool(runs) and request["compares_all"],
-                                                request["expectations"], edits_in(self.results)), {})
+                                                request["expectations"], edits_in(self.results),
+                                                request.get("effects")), {})
         return None if has_failed else result
 
     def _look(self, steps: Sequence[_Step]) -> Sequence[_Step]:

@@ -43,6 +43,9 @@ class ForkedModules(NodeModules):
         entries = [requested_entry(entry, [options["node_name"]], {}) for entry in self.expectations]
         return ExpectationRequest(entries, [options["node_name"]]).as_argument(module, options) if entries else None
 
+    def _prepares(self):
+        return False
+
     def command(self, name, arguments):
         self.commands.append(name)
         result = self._node.run_module(plan_commands, arguments, True)

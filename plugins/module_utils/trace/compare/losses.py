@@ -137,12 +137,21 @@ class LossJudge:
             return []
         # The pods of a new pool have no connections yet, and its range may still have other hosts.
         pods = self._old.all or union([rules.addresses.pods, self._around.own_pods])
-        if not intersect(packets.source, union([pods, self._around.own_pods])):
+        pods = union([pods, self._around.own_pods, self._bridged_pods])
+        if not intersect(packets.source, pods):
             return []
-        inside = union([subtract(self._inside, self.pooled), pods, self._around.own_pods, rules.before.local,
-                        self._destinations.without_hosts, () if self._old.all else self._around.remote])
+        # Without any pool, nothing tells the routes to other nodes' pods from those to servers.
+        remote = intersect(self._around.remote, self._new.all or ANY)
+        inside = union([subtract(self._inside, self.pooled), pods, rules.before.local,
+                        self._destinations.without_hosts, () if self._old.all else remote])
         return [(hosts, outcome.new_source) for outcome in changed
                 if (hosts := subtract(outcome.address or packets.destination, inside))]
+
+    @cached_property
+    def _bridged_pods(self) -> Ranges:
+        """The part of the new pools that is on the node's inner links. Pods on a bridge have no routes of their own."""
+        around = self._around
+        return subtract(intersect(self.pooled, around.on_links(self._rules.before.local)), around.networks)
 
     def _is_to_left_address(self, change: TrafficChange) -> bool:
         """Return whether these are node ports of an address that has left. Its new owner gets the connections."""

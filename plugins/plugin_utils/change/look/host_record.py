@@ -108,7 +108,9 @@ class HostRecord:
     results: dict[str, StepResult] = field(default_factory=dict)
     #: The outlook, if the last execution has returned it.
     outlook: dict[str, Any] | None = None
-    #: Whether that execution, in a real run, has found a reason to stop all hosts: a lockout, or a wrong export.
+    #: The warnings about entries without effect, after the last module of a real run.
+    effect_warnings: list[str] = field(default_factory=list)
+    #: Whether the last execution, in a real run, has found a reason to stop all hosts: a lockout, or a wrong export.
     concerns_others: bool = False
     #: Whether a module has failed because the node shows that its cluster file is partial or old.
     has_wrong_cluster: bool = False

@@ -10,7 +10,7 @@ guess costs an execution and nothing else. ``module_utils/commands/steps.py`` is
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
@@ -31,7 +31,7 @@ from ...common.runtime.python import NEWER_PYTHON, run_on_node
 from ...common.runtime.transfer import remote_state_dir
 from ...common.variables.role_defaults import HOST_DEFAULTS
 from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
-from .host_record import STORED, HostRecord, StepResult, digest_of
+from .host_record import STORED, HostRecord, ReviewStage, StepResult, digest_of
 
 #: The steps besides the modules that change rules. Those of ``prepare_node`` have the names of its stages.
 PERSISTENCE, GUARD, GUARD_STATUS = "persistence", "commit_guard", "guard_status"
@@ -83,13 +83,16 @@ class HostSteps:
 
     def __init__(self, action: Any, variables: Variables, record: HostRecord,
                  module_options: Callable[[str, Variables], Options],
-                 outlook_request: Callable[[Mapping[str, Mapping[str, Any]]], dict[str, Any] | None]) -> None:
+                 outlook_request: Callable[[Mapping[str, Mapping[str, Any]]], dict[str, Any] | None],
+                 effects_request: Callable[[Iterable[str]], dict[str, Any] | None]) -> None:
         """``action``: the plugin of the task. ``module_options``: returns those of a module that changes rules.
 
-        ``outlook_request``: returns the arguments of an outlook, given those of all modules.
+        ``outlook_request``: returns the arguments of an outlook, given those of all modules. ``effects_request``:
+        returns those for tracing the effects of entries, given the names of the modules.
         """
         self._action, self._variables, self._record = action, variables, record
         self._module_options, self._outlook_request = module_options, outlook_request
+        self._effects_request = effects_request
         self._outcomes: list[dict[str, Any]] = []
         #: Whether an execution may have begun on the node.
         self.has_reached_node = False
@@ -201,7 +204,8 @@ class HostSteps:
                      for step, request in requests.items()]
             needs_outlook = (is_check or is_judged) and not writes
             arguments = {"steps": steps, "writes": writes, "is_judged": is_judged, **more,
-                         "outlook": self._for_outlook(requests) if needs_outlook else None}
+                         "outlook": self._for_outlook(requests) if needs_outlook else None,
+                         "effects": None if is_check else self._for_warnings(requests)}
             self.has_reached_node = True
             outcome = run_on_node(action, "metal.nodenet.steps", arguments, self._variables.raw)
         finally:
@@ -212,6 +216,7 @@ class HostSteps:
         record = self._record
         record.outlook, record.concerns_others = outcome["outlook"], outcome["concerns_others"]
         if not requests.keys().isdisjoint(MODULE_ORDER):
+            record.effect_warnings = outcome["effect_warnings"]
             record.other_guard, record.seconds = outcome["other_guard"], time.monotonic() - start
         for warning in outcome["warnings_before_write"]:
             Display().warning(printable(f"{record.host}: {warning}"))
@@ -243,6 +248,13 @@ class HostSteps:
             else:
                 return None
         return None if sent.keys().isdisjoint(requests) else self._outlook_request(sent)
+
+    def _for_warnings(self, requests: Mapping[str, RuleRequest]) -> dict[str, Any] | None:
+        """Return the argument ``effects`` if an execution has the last module, and no summary has covered the host."""
+        modules = [step for step in self._record.steps if step in MODULE_ORDER]
+        if not modules or modules[-1] not in requests or self._record.stage == ReviewStage.JOINED:
+            return None
+        return None if requests[modules[-1]].arguments.get("saves") else self._effects_request(modules)
 
     def _requests(self, action: Any, options: Mapping[str, Options]) -> dict[str, RuleRequest]:
         """Send the files of the steps, up to one whose files are invalid. Raises its error if it is the first."""

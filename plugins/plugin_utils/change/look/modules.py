@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -17,6 +17,9 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
+from ....module_utils.felix.effects.warnings import effect_warnings
+from ....module_utils.finding import text_of
 from ....module_utils.reconcile.result import CAUSES, OBSTACLE, edits_in
 from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.report.results import OUTLOOK, UNREACHABLE, error_of, without_index
@@ -82,7 +85,10 @@ class NodeModules:
             self._values["node_cluster"] = cluster
         self.variables = variables.of_values(self._values)
         self._demands = Demands(is_judged_later=True)
-        self.steps = HostSteps(action, self.variables, self.record, self._demanded, self._outlook_request)
+        self.steps = HostSteps(action, self.variables, self.record, self._demanded, self._outlook_request,
+                               self._effects_request)
+        #: Whether a playbook reads the outlook of a node without changes, too. Its check then returns one.
+        self.is_reviewed = False
         #: Whether an outlook counts the entries that the node can try, for the choice of the canary.
         self.counts_triable = False
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
@@ -159,9 +165,17 @@ class NodeModules:
             return None
         bridge_calls = {name: self.variables.is_on(f"prerequisites_{name}", True)
                         for name in (("br_netfilter", "bridge_nf_call") if self._prepares() else ())}
+        effects, is_summarised = self._effects_request(sent), self.record.stage == ReviewStage.OPEN
         return {"compares_all": self.needs_verdict, "expectations": self.expectation_request(sent),
-                "bridge_calls": bridge_calls,
-                "is_summarised": self.record.stage == ReviewStage.OPEN, "is_pinned": self._demands.is_pinned}
+                "bridge_calls": bridge_calls, "effects": effects,
+                "is_reviewed": bool(effects) and (is_summarised or self.is_reviewed),
+                "is_summarised": is_summarised, "is_pinned": self._demands.is_pinned}
+
+    def _effects_request(self, modules: Iterable[str]) -> dict[str, Any] | None:
+        """Return what the node needs to trace the effects of entries; None without a module of Calico."""
+        if all(module == KUBE_PROXY for module in modules):
+            return None
+        return {"sysctls": self._export.sysctls() if self._prepares() else []}
 
     def expectation_request(self, sent: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
         """Return what the node needs to look up the expectations. ``sent``: the arguments of each module."""
@@ -173,6 +187,8 @@ class NodeModules:
 
     def _with_contradictions(self, module: str, options: Options, result: dict[str, Any]) -> dict[str, Any]:
         warnings = [] if result.get("failed") else self._export.warnings(module, options.values)
+        if self.record.effect_warnings and self.record.stage != ReviewStage.JOINED and self.names()[-1:] == [module]:
+            warnings += [f"{self.host}: {warning}" for warning in self.record.effect_warnings]
         return {**result, "warnings": [*(result.get("warnings") or ()), *warnings]} if warnings else result
 
     def look(self, demands: Demands) -> dict[str, Any]:
@@ -254,6 +270,12 @@ class NodeModules:
             merged["ansible_facts"] = {**self.facts, **merged.get("ansible_facts", {})}
         return merged
 
+    def checked_effect_warnings(self) -> list[str]:
+        """Return the warnings about entries without effect, after a check that has found no changes."""
+        outlook = self.record.outlook or {}
+        effects = NodeEffects.from_text(outlook[EFFECTS]).entries if EFFECTS in outlook else ()
+        return [f"{self.host}: {text_of(warning)}" for warning in effect_warnings(effects)]
+
     def guard_status(self) -> dict[str, Any]:
         """Return the result of ``commit_guard`` with ``state: gathered``, after ``run`` in check mode."""
         return self._outcome_of(self.steps.guard_status)
@@ -282,7 +304,8 @@ class NodeModules:
             sent, edits = {name: with_cached_cluster(values) for name, values in self.sent.items()}, edits_in(results)
             outlook = self.command(OUTLOOK, {
                 "runs": [{"module": name, "options": sent[name]} for name in edits], "edits": edits,
-                "compares_all": compares_all, "expectations": self.expectation_request(sent)})
+                "compares_all": compares_all, "expectations": self.expectation_request(sent),
+                "effects": self._effects_request(sent)})
         if "after" not in outlook:
             return outlook
         mapped = self._export.mapped_pods(self.sent)

@@ -68,7 +68,9 @@ def _with_outlook(plan: NodePlan, modules: NodeModules, window: Window, needs_ou
                   is_summarised: bool) -> tuple[NodePlan, dict[str, Any] | None]:
     has_gate = window.compares_losses or modules.needs_verdict
     is_gate = has_gate and plan.changes_rules
-    if needs_outlook or is_gate or (is_summarised and (plan.changes_rules or modules.traces_paths)):
+    # For the effects of entries, a check returns the outlook of a node without changes, too.
+    has_news = plan.changes_rules or modules.traces_paths or modules.record.outlook is not None
+    if needs_outlook or is_gate or (is_summarised and has_news):
         plan = plan._replace(outlook=modules.outlook(plan.results, is_gate))
     if not (plan.changes_rules and window.compares_losses):
         return plan, None

@@ -85,8 +85,8 @@ class HostEdits:
     """The edits of one host."""
 
     def __init__(self, host: str, modules: Sequence[ModuleResult], traffic: Traffic | None, outlook: Outlook | None,
-                 is_preview: bool = False, after_move: Sequence[EntryEffect] = ()) -> None:
-        """``traffic``: what the report shows; None if it is unknown. ``after_move``: its entries, if a jump moves."""
+                 is_preview: bool = False, effects: Sequence[EntryEffect] = (), moves_jump: bool = False) -> None:
+        """``traffic``: what the report shows; None if it is unknown. ``effects``: those of its entries."""
         self.host, self.traffic, self._is_preview = host, traffic, is_preview
         self.changing = [module for module in modules if module.changed]
         self._search = cast(FoundCauses, next((module.causes for module in modules if module.causes), {}))
@@ -106,7 +106,9 @@ class HostEdits:
         self._entries: dict[str, list[Edit]] = {}
         #: The changed entries that are not edited. An option or drift is their cause.
         self.unedited: set[tuple[EntryKind, str]] = set()
-        self._takes_effect = _gained_pools(after_move)
+        self._takes_effect = _gained_pools(effects) if moves_jump else {}
+        #: The new pools whose pods another program masquerades already.
+        self.redundant_pools = {effect.entry for effect in effects if effect.done_by}
         if outlook:
             self._add_entries(outlook)
 

@@ -242,7 +242,7 @@ def _add_summary(fleet: Fleet, alone: Mapping[str, Group], evidence: Mapping[str
     fleet.warnings.update(unused_warnings(verdict))
     outlooks = {host: known.outlook for host, known in evidence.items() if known.outlook}
     edits = {host: HostEdits(host, group.modules, group.traffic(PLAN), outlooks.get(host), remarks is not None,
-                             evidence[host].effects.entries if host in moving_jumps else ())
+                             evidence[host].effects.entries, host in moving_jumps)
              for host, group in alone.items()}
     # The rules of a preview stand for those of any node.
     nodes = FleetNodes.of({host: group.modules for host, group in alone.items() if remarks is None})

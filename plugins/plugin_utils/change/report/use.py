@@ -62,11 +62,15 @@ def with_new_sources(entry: Entry, hosts: Mapping[str, HostEdits]) -> Entry:
 
 
 def _without_own_range(entry: Entry, seen: _NewSources, hosts: Mapping[str, HostEdits]) -> _NewSources:
-    """Leave out that a new pool ends the masquerading towards its range, unless a connection shows a host there."""
+    """Leave out that a new pool ends the masquerading towards its range, unless a connection shows a host there.
+
+    If the CNI has a rule for each pod, a pool that does the same changes only addresses that no pod has.
+    """
     within = [row for row, _receivers, _source in seen if Effect.MASQUERADED not in row.change.effects]
     if with_use(entry._replace(lost_rows=within), hosts).is_in_use:
         return seen
-    return [(row, receivers, source) for row, receivers, source in seen if Effect.MASQUERADED in row.change.effects]
+    return [(row, receivers, source) for row, receivers, source in seen
+            if Effect.MASQUERADED in row.change.effects and hosts[row.host].redundant_pools.isdisjoint(entry.names)]
 
 
 def _who_sees(seen: _NewSources) -> str:
