@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.followed_node import describe_follower, fix_for_follower, follower_of_services
-from ..diagnosis.summary import Summary
+from ..diagnosis.summary import NODE, Summary
 from ..finding import NOTE, REWRITE, WARNING, Code, Finding, Message, text_of
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.plan.tables import RULE_IN_FRONT
@@ -26,6 +26,7 @@ from ..reconcile.result import SUMMARY, RunResult
 from .changes import Changes, services_in
 from .comparison import LEFT_OUT, Compared, Comparison
 from .diagnosed import diagnose_node
+from .entry_effects import effect_findings
 from .incomplete import audit_incomplete
 from .unmatched import Unmatched, find_unmatched
 from .window import Window
@@ -57,6 +58,8 @@ class ModuleAudit(NamedTuple):
     fix_if_stale: str = ""
     #: Replaces the general fix of other differences.
     fix_of_drift: str = ""
+    #: The findings about the effects of Calico's entries. No change of a Service explains them.
+    of_entries: Sequence[Finding] = ()
 
     @property
     def findings(self) -> list[Finding]:
@@ -64,7 +67,8 @@ class ModuleAudit(NamedTuple):
         is_evaluated = self.module == KUBE_NAT_CHAINS.name and all(
             finding.code != NOT_DIAGNOSED.name for finding in self.diagnosis)
         return [*(self._with_fix(finding) for finding in findings_of(self.module, self.result)
-                  if not is_evaluated or finding.code != RULE_IN_FRONT.name), *dict.fromkeys(self.diagnosis)]
+                  if not is_evaluated or finding.code != RULE_IN_FRONT.name),
+                *dict.fromkeys(self.diagnosis), *self.of_entries]
 
     def _with_fix(self, finding: Finding) -> Finding:
         if self.fix_if_stale and finding.code in (RULES_STALE.name, NOT_DELIVERED.name):
@@ -108,6 +112,8 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
                     default=None)
     audits = [_audit_module(comparison, reads, changes if _is_affected(comparison, changes) else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
+    audits = [_with_effects(audited, comparison, audits, node) if comparison is diagnosed else audited
+              for comparison, audited in zip(comparisons, audits)]
     audits = [*left_out, *(_with_writer(_with_follower(audited, node), node) for audited in audits)]
     if audits and (unreported := _unreported(node.warnings, audits)):
         audits[0] = _with_warnings(audits[0], unreported)
@@ -125,6 +131,19 @@ def _without_left_out(comparisons: Sequence[Comparison], node: NodeState) -> tup
     text = "Services are not checked, because node_kube_nat is false and no running kube-proxy was found"
     result = RunResult(warnings=[LEFT_OUT.message(text)]) if kept else RunResult(not_compared=text)
     return kept, [ModuleAudit(KUBE_NAT_CHAINS.name, result)] * (len(comparisons) - len(kept))
+
+
+def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence[ModuleAudit],
+                  node: NodeState) -> ModuleAudit:
+    """Return the audit that has the diagnosis, with the findings about the effects of Calico's entries."""
+    if all(other.result.error for other in audits):
+        return audited
+    summary, params = dict(audited.summary or {}), comparison.params
+    compared = next((other.result for other in audits if other.module == "floating_ip"), None)
+    findings = effect_findings(node, audited.diagnosis, compared, summary)
+    if summary and NODE not in summary:
+        summary[NODE] = own_node_name(params.node_name or node.hostname(), params, comparison.objects or ())
+    return audited._replace(of_entries=findings, summary=summary)
 
 
 def _with_writer(audited: ModuleAudit, node: NodeState) -> ModuleAudit:

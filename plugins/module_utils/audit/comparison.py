@@ -34,6 +34,7 @@ from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
 from .calico import below_kube_proxy, calico_context, expects_calico, old_chains, without_unused_ipv6
+from .moved_addresses import without_moved_addresses
 from .services import ServiceComparison
 from .window import States
 
@@ -135,12 +136,19 @@ class Comparison(NamedTuple):
         if isinstance(detection.params, CalicoOptions) and not detection.params.nftables:
             warnings += old_chains(self.params, node, self.objects or ())
         detection = below_kube_proxy(detection, context) if is_managed else without_unused_ipv6(detection, node)
-        services = ServiceComparison(detection, changing, context) if self.compares_services else None
-        build = partial(self.module.build, detection.params, detection.objects, context)
-        result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
+        result, services = self._run(detection, context, changing)
+        result = without_moved_addresses(
+            result, detection.params, context,
+            lambda params: self._run(replace(detection, params=params), context, changing).result)
         if self._is_default_calico and result.changed:
             warnings.append(CALICO_NOT_PLANNED.message(
                 "plan and apply leave Calico's rules out unless you set node_calico_nat: true"))
+        return Compared(result, services)
+
+    def _run(self, detection: Detection[Any], context: RunContext, changing: Mapping[str, States]) -> Compared:
+        services = ServiceComparison(detection, changing, context) if self.compares_services else None
+        build = partial(self.module.build, detection.params, detection.objects, context)
+        result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
         return Compared(result, services)
 
 

@@ -12,7 +12,7 @@ from ansible.utils.display import Display
 from ....module_utils.diagnosis.check import failure_of, tracebacks_to
 from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import Finding, merge_subjects
-from . import agents, egress, mtu, tunnel_ends
+from . import agents, egress, floating_ips, mtu, tunnel_ends
 from .check import AcrossCheck, Summaries
 
 CHECKS: tuple[AcrossCheck, ...] = (
@@ -20,6 +20,7 @@ CHECKS: tuple[AcrossCheck, ...] = (
     mtu.CHECK,
     egress.CHECK,
     agents.CHECK,
+    floating_ips.CHECK,
 )
 
 
