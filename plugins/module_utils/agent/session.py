@@ -46,6 +46,7 @@ from .followed_input import (
     with_stored_cluster,
 )
 from .healing.markers import find_markers
+from .healing.place_recorder import PlaceRecorder
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
@@ -101,6 +102,8 @@ class _Session:
         self._stored = last_configuration(state_dir, module.name, task.guard is not None)
         warnings = [followed.warning] if followed.warning else []
         self._followed = followed
+        is_healed = self._stored.params is not None or task.remember
+        self._places = PlaceRecorder() if is_healed and not (task.check_mode or module.has_services) else None
         #: None unless the run has the objects of the follower.
         self._followed_objects = followed.merged(task, warnings)
         context.warnings += warnings
@@ -317,6 +320,8 @@ class _Session:
         self._remembered = options.remember and self._store()
         if not options.check_mode:
             self._record()
+            if self._places and result.plans and options.state == "present":
+                self._places.record(self._module.name, result.plans[0])
             if self._options_before is not None:
                 self._note_handover(self._options_before)
 

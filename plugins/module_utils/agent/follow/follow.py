@@ -15,6 +15,7 @@ from contextlib import suppress
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
+from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.kernel.repetition import renew_limit
 from ...runtime_files import (
     FOLLOW_STARTS,
@@ -29,6 +30,7 @@ from ..commit_confirm.confirm import finish_confirmation
 from ..commit_confirm.guard import configurations_in_force
 from ..followed_input import as_items
 from ..healing.markers import MarkerCheck
+from ..healing.places import misplaced_modules
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
 from .conntrack_settings import ConntrackSettings
@@ -396,7 +398,9 @@ class _Follower:
 
         Intact rules stay, because they may be newer than these. ``unknown``: the kinds for which ours do not count.
         """
-        flushed = self._flushed([with_lasting_markers(one) for one in waiting])
+        check = MarkerCheck()
+        flushed = self._flushed([with_lasting_markers(one) for one in waiting], check)
+        flushed += self._misplaced([one for one in waiting if one.module not in flushed], check, is_waiting=True)
         for one in waiting:
             known: Objects | None = objects
             if one.module in flushed and unknown.intersection(self._kinds[one.module]):
@@ -427,15 +431,23 @@ class _Follower:
 
     def _must_compare(self, configurations: Sequence[Configuration], now: float) -> bool:
         """Return whether all rules must be read from the kernel, because they may not be those of the last update."""
+        check = MarkerCheck()
         if self._updaters and all(one.is_untouched() for one in self._updaters.values()):
-            return False
+            # The fingerprint of the legacy backend does not show that a rule has moved.
+            return bool(self._misplaced([one for one in configurations if LEGACY in one.backends().values()], check))
         # A floating IP has no rule while its pod is elsewhere.
         expected = [with_lasting_markers(one) if names_pods(one) else one for one in configurations]
-        return bool(self._flushed(expected)) or self._schedule.may_compare(now)
+        return bool(self._flushed(expected, check) or self._misplaced(configurations, check)
+                    or self._schedule.may_compare(now))
 
-    def _flushed(self, configurations: Sequence[Configuration]) -> list[str]:
+    def _misplaced(self, configurations: Sequence[Configuration], check: MarkerCheck,
+                   is_waiting: bool = False) -> list[str]:
+        """Return the modules with a jump that must move, and log these. No comparison covers those that wait."""
+        return [one.module for one in misplaced_modules(self._state_dir, configurations, check, self._log, is_waiting)]
+
+    def _flushed(self, configurations: Sequence[Configuration], check: MarkerCheck) -> list[str]:
         """Return the modules whose marker rules are missing, and log these."""
-        check, flushed = MarkerCheck(), []
+        flushed = []
         for one in configurations:
             for text in check.missing(one.markers or {}, self._state_dir.file(APPLIED, one.module + ".json")):
                 self._log(f"{one.module}: missing: {text}")

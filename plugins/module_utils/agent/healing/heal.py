@@ -18,6 +18,7 @@ from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
 from .markers import UNFINISHED_RESTORE, MarkerCheck
+from .places import misplaced_modules
 from .schedule import ComparisonSchedule
 
 Log = Callable[[str], None]
@@ -34,7 +35,10 @@ def restore(state_dir: StateDir, log: Log) -> bool:
 
 
 def heal(state_dir: StateDir, log: Log) -> bool:
-    """Restore what is missing. Return False if a module failed. Does nothing while another program changes the node."""
+    """Restore what is missing or misplaced. Return False if a module failed.
+
+    Does nothing while another program changes the node.
+    """
     # The program that follows the cluster restores newer rules than those of the last-applied configuration.
     if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not guard.is_unfinished(state_dir):
         write_runtime_file(UNFINISHED_RESTORE, {})
@@ -48,12 +52,15 @@ def heal(state_dir: StateDir, log: Log) -> bool:
             # That program goes on while a confirmation cannot be recorded.
             if is_running(FOLLOW) and state_dir.exists(*guard.CONFIRMED):
                 return True
-            if _is_damaged(state_dir, configurations, log):
+            check = MarkerCheck()
+            if _is_damaged(state_dir, configurations, check, log):
                 return _reapply(state_dir, configurations, log)
             _finish_cleanup(log)
+            misplaced = misplaced_modules(state_dir, configurations, check, log)
+            is_in_place = not misplaced or _reapply(state_dir, misplaced, log)
             # All chains of the other modules are markers.
             return all(_compare_if_due(state_dir, configuration, log) for configuration in configurations
-                       if configuration.module == "kube_nat_chains")
+                       if configuration.module == "kube_nat_chains") and is_in_place
     except LockedError:
         return True
 
@@ -69,11 +76,11 @@ def _finish(state_dir: StateDir, log: Log, reason: str) -> list[Configuration]:
     return valid_configurations(state_dir)
 
 
-def _is_damaged(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> bool:
+def _is_damaged(state_dir: StateDir, configurations: Sequence[Configuration], check: MarkerCheck, log: Log) -> bool:
     if read_runtime_file(UNFINISHED_RESTORE):
         log("the last attempt to restore the rules did not finish")
         return True
-    check, damaged = MarkerCheck(), False
+    damaged = False
     for configuration in configurations:
         path = state_dir.file(APPLIED, configuration.module + ".json")
         for text in check.missing(configuration.markers or {}, path):

@@ -64,6 +64,13 @@ class MarkerCheck:
             raise StateError(f"{path} is damaged: its markers are not valid") from None
         return [*missing, *self._missing_sets(sets)]
 
+    def rules_of(self, family: str, backend: str, table: str, chain: str) -> list[str] | None:
+        """Return the rules of a chain; None if it does not exist. Raises ``NetfilterError``."""
+        key = (family, backend, table, chain)
+        if key not in self._chains:
+            self._chains[key] = self._tool(family, backend).rules_of(table, chain)
+        return self._chains[key]
+
     def _missing_rule(self, family: str, backend: str, table: str, chain: str, kind: str, rule: str) -> list[str]:
         place = f"chain {chain} in {family} {table}"
         if kind != HAS_RULE:
@@ -71,10 +78,7 @@ class MarkerCheck:
             if first is None:
                 return [place]
             return [f"rules of {place}"] if kind == HAS_RULES and not first else []
-        key = (family, backend, table, chain)
-        if key not in self._chains:
-            self._chains[key] = self._tool(family, backend).rules_of(table, chain)
-        rules = self._chains[key]
+        rules = self.rules_of(family, backend, table, chain)
         if rules is None:
             return [place]
         return [] if rule in rules or _has_equal_rule(rule, rules, family) else [f"rule {rule} of {place}"]

@@ -29,6 +29,7 @@ from ..followed_input import as_items
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .markers import UNFINISHED_RESTORE, find_markers
+from .place_recorder import PlaceRecorder
 
 Log = Callable[[str], None]
 
@@ -65,7 +66,7 @@ def prepare_run(state_dir: StateDir, configuration: Configuration,
 def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]], log: Log,
              half_written: list[str]) -> bool:
     """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
-    module = configuration.module
+    module, recorder = configuration.module, PlaceRecorder()
     try:
         context, build = prepare_run(state_dir, configuration, followed)
         try:
@@ -82,6 +83,8 @@ def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[s
         log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
             "release wrote the file. Run the module again with remember: true.")
         return False
+    if done.plans:
+        recorder.record(module, done.plans[0])
     if done.changed:
         # The node has the entries of the configuration again, and not those of later tasks without ``remember``.
         write_records({module: {}})

@@ -26,7 +26,7 @@ class ComparisonSchedule:
     def __init__(self) -> None:
         self._last = read_runtime_file(_RECORD)
         self._started = time.monotonic()
-        self._rules = _fingerprint()
+        self._rules = fingerprint()
         # Link-local addresses come and go with each pod.
         self._addresses = [address for address in local_addresses() if not address.startswith("fe80:")]
 
@@ -42,17 +42,22 @@ class ComparisonSchedule:
 
     def record(self, has_succeeded: bool) -> None:
         """Note the end of a comparison and of its repair. One that has failed is repeated."""
-        now = time.monotonic()
-        earliest = now - _LONGEST_PAUSE
-        pause_ends = max(self._last.get("pause_ends", earliest), earliest) + _PAUSE_FACTOR * (now - self._started)
         # On the legacy backend, the same damage after a repair has the same fingerprint again.
-        is_settled = has_succeeded and self._rules == _fingerprint()
-        write_runtime_file(_RECORD, {"pause_ends": min(pause_ends, now + _LONGEST_PAUSE),
+        is_settled = has_succeeded and self._rules == fingerprint()
+        write_runtime_file(_RECORD, {"pause_ends": end_of_pause(self._last.get("pause_ends"), self._started),
                                      "rules": self._rules if is_settled else None,
                                      "addresses": self._addresses if has_succeeded else self._last.get("addresses")})
 
 
-def _fingerprint() -> str | None:
+def end_of_pause(last_end: float | None, started: float) -> float:
+    """Return when the pause after a comparison ends that has just finished. Times are those of ``time.monotonic``."""
+    now = time.monotonic()
+    earliest = now - _LONGEST_PAUSE
+    pause_begins = earliest if last_end is None else max(last_end, earliest)
+    return min(pause_begins + _PAUSE_FACTOR * (now - started), now + _LONGEST_PAUSE)
+
+
+def fingerprint() -> str | None:
     """Return a text that changes when rules are removed from nftables or the legacy backend; None if it is unknown."""
     generation = current_generation()
     try:
