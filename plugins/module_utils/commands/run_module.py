@@ -19,6 +19,7 @@ from ..agent.session import run_session
 from ..blanks import is_blank, read_blanks
 from ..cluster.fields import ObjectError
 from ..cluster.input import with_one_file
+from ..felix.detect.rules_on_node import in_nftables
 from ..felix.effects.records import EffectKind
 from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import text_of
@@ -140,6 +141,9 @@ def _entry_effects(kind: EffectKind, result: RunResult, context: RunContext) -> 
     if not result.plans or context.options.saves:
         return {}
     try:
+        # The policies of Felix take long to list, and the run has not needed them.
+        if not result.changed and in_nftables(context.node).of_felix:
+            return {}
         joint = JointChange(context.node, (CALICO_TABLE,))
         for plan in result.plans:
             joint.follow(plan)

@@ -32,6 +32,8 @@ from .state import NodeState
 
 #: The name of a chain that no table has.
 _NO_CHAIN = "nodenet-none"
+#: Each set costs a process. If a node has more, as with network policies, one process reads all.
+_MOST_SINGLE_SETS = 30
 
 
 class KernelState(NodeState):
@@ -102,6 +104,18 @@ class KernelState(NodeState):
         """Return those of these ipsets that exist, with their references. Other sets are not read."""
         wanted = tuple(names)
         return self._once(("sets", wanted), lambda: self._ipset().read(wanted, needed))
+
+    def find_set(self, name: str) -> CurrentSet | None:
+        """Return an ipset that a rule names. A block list of another program is read only if a trace meets it."""
+        if self._read_only or "sets" in self._parts or not self._ipset().is_installed:
+            return super().find_set(name)
+        for key, sets in list(self._parts.items()):
+            if isinstance(key, tuple) and key[0] == "sets" and name in key[1] and isinstance(sets, dict):
+                return sets.get(name)
+        names = self._once("set names", self._ipset().names)
+        if len(names) > _MOST_SINGLE_SETS:
+            return super().find_set(name)
+        return self._once(("set", name), lambda: self._ipset().read_one(name)) if name in names else None
 
     def _load(self, part: Part[Any]) -> None:
         if part is PROGRAMS and self._read_only:

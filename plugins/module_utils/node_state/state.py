@@ -109,6 +109,10 @@ class NodeState:
         """Return all ipsets."""
         return self._once("sets", self._read_sets)
 
+    def find_set(self, name: str) -> CurrentSet | None:
+        """Return an ipset that a rule names; None if it does not exist."""
+        return self.all_sets().get(name)
+
     def sets(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
         """Return those of these ipsets that exist. ``needed``: fail on a node without the command."""
         return {name: self.all_sets()[name] for name in names if name in self.all_sets()}

@@ -81,7 +81,7 @@ def _native_tables(node: NodeState, family: str, with_proxy_table: bool) -> list
 
 def _find_set(node: NodeState, name: str) -> CurrentSet | None:
     try:
-        return node.all_sets().get(name)
+        return node.find_set(name)
     except BackendError:
         return None
 

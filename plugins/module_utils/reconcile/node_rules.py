@@ -32,8 +32,7 @@ def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ())
         if not error.missing:
             raise
         tables, native = {}, {}
-    return RuleSet(family, tables, Addresses.of_node(node, family, addresses), lambda name: node.all_sets().get(name),
-                   native=native)
+    return RuleSet(family, tables, Addresses.of_node(node, family, addresses), node.find_set, native=native)
 
 
 def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[str, NftTable]:

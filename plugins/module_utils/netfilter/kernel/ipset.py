@@ -67,7 +67,20 @@ class Ipset:
             raise
         except (ToolError, SaveFormatError):
             # A set has a type that the command does not know.
-            return self._read_each(self._run(["list", "-name"]).split(), self._read_set)
+            return self._read_each(self.names(), self._read_set)
+
+    def names(self) -> list[str]:
+        """Return the names of all sets. Raises ``ToolError``."""
+        return self._run(["list", "-name"]).split()
+
+    def read_one(self, name: str) -> CurrentSet | None:
+        """Return what :meth:`read_all` has for one of these names."""
+        try:
+            return parse_save(self._run(["save", name])).get(name)
+        except ToolTimeoutError:
+            raise
+        except (ToolError, SaveFormatError):
+            return self._read_each([name], self._read_set).get(name)
 
     def restore(self, text: str) -> None:
         """Execute commands in order. The first error stops it, and earlier changes stay. Raises ``ToolError``.
@@ -118,7 +131,7 @@ class Ipset:
         self._run(["destroy", name])
 
     def _existing(self, names: Sequence[str]) -> list[str]:
-        existing = set(self._run(["list", "-name"]).split())
+        existing = set(self.names())
         return [name for name in names if name in existing]
 
     def _read_each(self, names: Iterable[str], read: Callable[[str], _Content]) -> dict[str, _Content]:

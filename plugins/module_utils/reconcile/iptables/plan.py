@@ -238,6 +238,6 @@ def _find_set(node: NodeState, change: PlannedChange,
     def find(name: str) -> CurrentSet | None:
         if name in changed:
             return changed[name]
-        return change.state.sets.get(name) or node.all_sets().get(name)
+        return change.state.sets.get(name) or node.find_set(name)
 
     return find

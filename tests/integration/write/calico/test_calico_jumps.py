@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Positions of the jumps to ``cali-`` chains in the built-in chains."""
+"""Felix's positions of the jumps to ``cali-`` chains. ``test_entry_effects.py`` has those that follow from a trace."""
 
 from __future__ import annotations
 
@@ -26,6 +26,12 @@ JUMP = {
 }
 #: The jump of versions in which it follows the insert mode.
 OLD_JUMP = '-A POSTROUTING -m comment --comment "cali:O3lYWMrLQYEMJtB5" -j cali-POSTROUTING'
+
+
+@pytest.fixture(autouse=True)
+def _without_links(kube_node: Node) -> None:
+    """No packet can be traced through such a node, so the places of Felix count."""
+    kube_node.ip("link", "del", "eth0")
 
 
 def add_foreign_jump(one: Node, table: str, chain: str, operation: str, number: int = 1) -> str:

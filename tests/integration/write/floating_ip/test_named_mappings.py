@@ -181,7 +181,8 @@ def test_the_agent_restores_what_the_controller_has_looked_up(run, nft_node, tmp
 def test_a_stale_address_is_written_with_a_warning(run, objects, endpoint, text):
     for _run in range(2):
         result = run(objects, [{"external": EXTERNAL, "internal": OLD, "endpoint": endpoint}])
-        warnings = " ".join(result.get("warnings", ()))
+        # This node has no pods, and forwards nothing.
+        warnings = " ".join(warning for warning in result["warnings"] if "is without effect" not in warning)
         assert result["pods"] == [OLD] and text in warnings and bool(warnings) == bool(text)
 
 

@@ -45,6 +45,7 @@ def test_texts_are_those_of_nft(nft_node, values):
 
 def test_a_run_without_changes_does_not_list_the_policies(nft_node, shims):
     nft(nft_node, FOREIGN)
+    nft(nft_node, "add chain ip calico filter-cali-INPUT")
     run(nft_node, floating_ip)
     shims.add("nft", 'echo "$*" >>$HERE/calls; exec $REAL "$@"')
     assert not run(nft_node, floating_ip, environment=shims.environment)["changed"]
