@@ -10,6 +10,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, node_audit, service_loop_block
+from support.networks.wired_node import run_ip
 
 
 @pytest.mark.parametrize(("module", "entries", "table", "chain"), [
@@ -17,6 +18,10 @@ from ansible_collections.metal.nodenet.plugins.modules import floating_ip, node_
     (service_loop_block, {"cidrs": ["10.96.0.0/12"]}, "filter", "FORWARD")], ids=["floating_ip", "service_loop_block"])
 def test_only_jumps_of_kube_proxy_may_stand_above_those_of_calico(nft_agent, module, entries, table, chain):
     node, name = nft_agent.node, module.__name__.rpartition(".")[2]
+    # A place is judged by its effect, so packets need routes on which they can arrive and leave.
+    run_ip(node, ["link add uplink up type veth peer name router", "link set router up",
+                  "addr add 100.64.0.11/24 dev uplink", "route replace default via 100.64.0.1",
+                  "link add cali1 up type veth peer name pod", "link set pod up", "route add 10.244.1.5 dev cali1"])
     options = {**entries, "state_dir": str(nft_agent.folder)}
     assert node.module(module=module, remember=True, **options)["changed"]
     request = AuditRequest({name: ArgumentSpecValidator(**ARGUMENTS[name]).validate(options).validated_parameters}, {})
