@@ -9,3 +9,6 @@ bugfixes:
     Diagnosis (explain) - a packet that circles between a node and its router got a Yes. It now gets a No with the code
     ``routing-loop``, and the range to add to ``calico_nat_service_loop_block_cidrs``. An unused port of a load balancer
     IP no longer gets a Yes when its packets leave the node.
+  - >-
+    Diagnosis (explain) - a drop in a prerouting chain of nftables is named as the cause. The answer said that no rule
+    translates the request.

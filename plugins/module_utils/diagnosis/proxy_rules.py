@@ -127,7 +127,8 @@ def _dropped(exchange: Exchange, intent: Intent, source: Ranges) -> Cause | None
 def _lacks_translation(exchange: Exchange, intent: Intent) -> bool:
     """Return whether a dropped request has passed the place where this node should have translated it."""
     view, step, destination = intent.view, exchange.deciding_step, exchange.request.branch.packets.destination
-    if exchange.later or step.hook == "PREROUTING" or (step.hook == "OUTPUT" and "filter" not in step.table):
+    if exchange.later or view.rules.hook_of(step) in ("INGRESS", "PREROUTING") or (
+            step.hook == "OUTPUT" and "filter" not in step.table):
         return False
     if intersect(destination, view.rules.local):
         # IPVS translates after the chain INPUT, and a DNS cache can have a cluster IP.

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from ...finding import WARNING, Code, Finding
 from ...trace.evaluate.connection import Exchange, arrival_interface, connect
 from ...trace.evaluate.rule_set import RuleSet
-from ...trace.model.packets import Branch, Step
+from ...trace.model.packets import Branch
 from ...trace.model.ranges import ANY, interface_names, intersect, single, subtract, union
 from ...trace.model.values import network_ranges
 from ..cause import Cause, Status
@@ -147,18 +147,12 @@ def _all_denied_pods(view: NodeView, exchange: Exchange) -> str:
     if denial.direction != INGRESS or not sources:
         return ""
     if denial.host_interface:
-        step = forward_drop(view, deciding.table, packets._replace(source=sources), _hook_of(view, deciding))
+        step = forward_drop(view, deciding.table, packets._replace(source=sources), view.rules.hook_of(deciding))
         words = "no pod of another node"
     else:
         step = forward_drop(view, deciding.table, packets._replace(source=sources, in_interface=UPLINK))
         words = "no pod"
     return words if step and is_policy_engine(step) else ""
-
-
-def _hook_of(view: NodeView, step: Step) -> str:
-    """Return the hook of a step. In nftables, its base chain can have any name."""
-    return next((hook for hook, bases in view.rules.hooks.items() for base in bases
-                 if (base.table, base.name) == (step.table, step.hook)), step.hook)
 
 
 def _cause(denial: Denial, all_pods: str = "") -> Cause:

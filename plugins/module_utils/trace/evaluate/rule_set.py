@@ -14,6 +14,7 @@ from ...netfilter.ipvs import Servers
 from ...netfilter.model import Table
 from ...netfilter.nftables.model import NftTable
 from ..model.host import Addresses, FindSet, Host
+from ..model.packets import Step
 from ..model.ranges import Ranges, members
 from ..model.routing import Routing
 from ..model.rules import BaseChain, RuleTable
@@ -82,6 +83,11 @@ class RuleSet(Host):
     def iptables(self) -> dict[str, Table]:
         """The tables of iptables."""
         return {name: table for name, table in self.tables.items() if isinstance(table, Table)}
+
+    def hook_of(self, step: Step) -> str:
+        """Return the hook in which packets have met a step. A base chain in nftables can have any name."""
+        return next((hook for hook, chains in self.hooks.items() for base in chains
+                     if (base.table, base.name) == (step.table, step.hook)), step.hook)
 
     def named_addresses(self, addresses: Ranges) -> Iterator[int]:
         """Yield those addresses that are the only destination of a rule."""

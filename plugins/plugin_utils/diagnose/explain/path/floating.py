@@ -49,7 +49,8 @@ def floating_ip_cause(question: Question, hop: Hop) -> Cause | None:
 
 def _untranslated(question: Question, mapping: NodeMapping, hop: Hop) -> Cause | None:
     exchange = hop.exchange
-    if not exchange.works and not exchange.later and exchange.deciding_step.hook == "PREROUTING":
+    if not (exchange.works or exchange.later) and hop.view.rules.hook_of(exchange.deciding_step) in (
+            "INGRESS", "PREROUTING"):
         # The request has not got as far as the translation.
         return None
     text = f"no rule translates the {FLOATING_IP} to {next(iter(question.endpoints))}"
