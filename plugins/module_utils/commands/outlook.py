@@ -175,10 +175,12 @@ def _cluster_cidrs(rules: RuleSet) -> list[str]:
 def _routes_beside(node: NodeState, pools: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return network and gateway of the routes that could lead a floating IP to a node.
 
-    Of the routes without a gateway, only those of single addresses count: BGP announces them.
+    Of the routes without a gateway, only those of single addresses count: BGP announces them. Each pod's link
+    adds a link-local one, which no floating IP uses.
     """
     pods = union(map(network_ranges, pools))
     return [(route.network, gateway) for routes in node.read(NETWORK).routes.values() for route in routes
-            if not route.network.endswith("/0") and subtract(network_ranges(route.network), pods)
+            if not route.network.endswith("/0") and not route.network.startswith("fe80:")
+            and subtract(network_ranges(route.network), pods)
             for gateway, _interface in route.next_hops
             if gateway or only(network_ranges(route.network)) is not None]

@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind, terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
@@ -46,7 +46,9 @@ def test_the_search_explains_the_node_as_the_plan_has_read_it(tmp_path, monkeypa
         modules(host).results(check=False)
         monkeypatch.setattr(causes, "in_order", in_order_after_event)
         record_plan(modules(host, ["2001:db8:1::/64"], "eth0").plan(), tmp_path, "node1", Gate())
-    entries = [entry._replace(use=None) for entry in read_fleet(tmp_path, ["node1"], {}).entries]
+    # The node forwards nothing, so the effect of its pools is unknown.
+    entries = [entry._replace(use=None) for entry in read_fleet(tmp_path, ["node1"], {}).entries
+               if entry.kind != EntryKind.UNTRACED]
     assert [" ".join(line.split()) for line, _is_red in terminal_lines(entries)] == [
         "LOSS ~ kube_nat_chains: nodeport_addresses [] → [2001:db8:1::/64] node1",
         "node ports close on fd00:20::11: default/web 30080",

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
@@ -36,5 +37,6 @@ def test_a_new_pool_has_only_its_traced_effects(tmp_path, old, new, expected):
         if old:
             modules(old).results(check=False)
         record_plan(modules(new).plan(), tmp_path, "node1", Gate(["losses"]))
-    entries = read_fleet(tmp_path, ["node1"], {}).entries
+    # The node forwards nothing, so the effect of its pools is unknown.
+    entries = [entry for entry in read_fleet(tmp_path, ["node1"], {}).entries if entry.kind != EntryKind.UNTRACED]
     assert {entry.names[0]: [effect.text for effect in entry.effects] for entry in entries} == expected
