@@ -13,7 +13,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands import caus
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import OF_MISSING_EFFECTS, terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import (
+    OF_MISSING_EFFECTS,
+    terminal_lines,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import write_review
