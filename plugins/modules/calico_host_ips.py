@@ -115,13 +115,6 @@ detected:
     V(default) if no other one was found.
   returned: for O(state=present) and O(state=rendered)
   type: dict
-entry_effects:
-  description: Whether packets do what each pool, floating IP or blocked range asks for. An item has C(kind), C(entry),
-    C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason) explains the last two.
-  returned: by a task of C(calico_masq), C(floating_ip) or C(service_loop_block), for O(state=present) without O(saves)
-  type: list
-  elements: dict
-  version_added: 0.13.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode

@@ -54,6 +54,7 @@ INTERNAL_NOTE = "The collection's playbooks and roles run these steps. You do no
 NOT_FOR_TASKS = "Internal."
 _SAMPLES_ABOUT_SERVICES = ("diff", "detected", "differences", "notes", "option_changes", "stale_flows", "traffic")
 _documentation = re.compile(r'^DOCUMENTATION = r"""(.*?)"""', re.DOTALL | re.MULTILINE)
+_WITH_ENTRIES = ("calico_masq", "floating_ip", "service_loop_block")
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
 _markup = re.compile(r"\b(RV|O|V|C|I|B|E|M|P)\(((?:[^()]|\([^()]*\))*)\)")
 
@@ -123,11 +124,14 @@ def _modules() -> Iterator[tuple[Path, str]]:
 
 def _return_block(module: str) -> str:
     """Return RETURN of a rule module. A Calico module gets its own samples in place of those about Services."""
+    text = ModuleDocFragment.RETURN
+    if module not in _WITH_ENTRIES:
+        text = re.sub(r"(?m)^entry_effects:\n(?: .*\n)+", "", text)
     if module not in CALICO_MODULES:
-        return ModuleDocFragment.RETURN
+        return text
     samples = yaml.safe_load((TOP / "tests/tools/calico_samples.yml").read_text(encoding="utf-8"))[module]
     blocks = []
-    for block in re.split(r"(?m)^(?=\w)", ModuleDocFragment.RETURN):
+    for block in re.split(r"(?m)^(?=\w)", text):
         name = block.partition(":")[0]
         if name in _SAMPLES_ABOUT_SERVICES:
             block = block.partition("\n  sample:")[0] + "\n"
@@ -217,7 +221,9 @@ def _shared_page(documented: dict[str, Any]) -> str:
         "Attributes": [_attributes(common["attributes"])],
         "Notes on all modules": [_list(common["notes"])],
         "Notes on the Calico modules": [_list([note for note in calico["notes"] if note not in common["notes"]])],
-        "Return values": list(_returns(documented[NAMESPACE + RULE_MODULES[0]]["return"])),
+        "Return values": list(_returns({
+            **documented[NAMESPACE + RULE_MODULES[0]]["return"],
+            "entry_effects": documented[NAMESPACE + _WITH_ENTRIES[0]]["return"]["entry_effects"]})),
     })
 
 

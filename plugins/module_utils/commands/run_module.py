@@ -115,8 +115,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
             context.warnings += future_node.package_warnings(result.plans[0].name)
         if result.summary and not options.saves:
             context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
-        if open_results is None and definition.name in _KINDS_OF_ENTRIES and options.state == "present":
-            effects = _entry_effects(_KINDS_OF_ENTRIES[definition.name], result, context)
+        if open_results is None:
+            effects = _entry_effects(definition.name, result, context)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
 
@@ -129,17 +129,21 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         result = _with_obstacle(_with_held_addresses(result, definition.name), definition.has_services)
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
-    findings = findings_of(definition.name, result) if options.check_mode and result.summary else None
-    return {**result.to_json(findings), **effects}
+    return {**_as_json(definition.name, result, options), **effects}
 
 
-def _entry_effects(kind: EffectKind, result: RunResult, context: RunContext) -> dict[str, Any]:
+def _as_json(module: str, result: RunResult, options: ModuleOptions) -> dict[str, Any]:
+    return result.to_json(findings_of(module, result) if options.check_mode and result.summary else None)
+
+
+def _entry_effects(module: str, result: RunResult, context: RunContext) -> dict[str, Any]:
     """Return the field ``entry_effects`` of a single task, and add its warnings. A role traces all modules at once."""
+    kind = _KINDS_OF_ENTRIES.get(module)
+    if not (kind and result.plans) or context.options.saves or context.options.state != "present":
+        return {}
     from ..felix.effects.judge import node_effects
     from ..felix.effects.warnings import effect_warnings, effects_field
     from ..reconcile.whole_run import JointChange
-    if not result.plans or context.options.saves:
-        return {}
     try:
         # The policies of Felix take long to list, and the run has not needed them.
         if not result.changed and in_nftables(context.node).of_felix:

@@ -42,7 +42,7 @@ class FamilyRules:
         if not rules.routing:
             raise NetfilterError(self.gaps[-1] if self.gaps else "the routes are unknown")
         self.family, self.surroundings = family, Surroundings.of(network, family)
-        assumed = [pod for pod in pods if not _is_on_link(rules.routing.route_to(network_ranges(pod)))]
+        assumed = _without_link(pods, rules.routing)
         self.routing = rules.routing = Routing(_after_preparation(network, family, (), assumed), family)
         planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}
         foreign = {name: table for name, table in rules.tables.items() if name not in planned}
@@ -108,6 +108,10 @@ def _leads_out(name: str, link: Link, surroundings: Surroundings, node_addresses
     is_exit = has_neighbours and bool(intersect(interface_names(name), surroundings.exits))
     has_node_address = any(text.partition("/")[0] in node_addresses for text in link.addresses)
     return is_exit or has_node_address or link.kind in (*OVERLAYS, "tun", "ppp")
+
+
+def _without_link(pods: Sequence[str], routing: Routing) -> list[str]:
+    return [pod for pod in pods if not _is_on_link(routing.route_to(network_ranges(pod)))]
 
 
 def _is_on_link(route: Route) -> bool:

@@ -18,7 +18,6 @@ from ...node_state.state import NodeState
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import Observer
 from ...trace.model.ranges import Ranges, intersect, intervals, subtract, union
-from ...trace.model.rules import UNKNOWN
 from ...trace.model.values import INTERNET, network_ranges
 from . import reasons
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
@@ -92,23 +91,29 @@ def _reach(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, connectio
         if way.grade == WayGrade.HIT and not way.branch.assumptions and _has_clients(traced, entries, [way]):
             return _on_bridge(traced, way)
         ways.append(way)
-    hits = [way for way in ways if way.grade == WayGrade.HIT]
-    misses = [way for way in ways if way.grade == WayGrade.MISS]
-    unknown = [way for way in ways if way.grade == WayGrade.UNKNOWN]
+    return _of_all_ways(traced, entries, ways)
+
+
+def _of_all_ways(traced: TracedNode, entries: CalicoEntries, ways: Sequence[GradedWay]) -> _Reach:
+    hits, misses, unknown = ([way for way in ways if way.grade == grade]
+                             for grade in (WayGrade.HIT, WayGrade.MISS, WayGrade.UNKNOWN))
     doubted = [way for way in hits if any(map(way.shares_packets, (*misses, *unknown)))]
     if _has_clients(traced, entries, [way for way in hits if way not in doubted]):
         return _on_bridge(traced, hits[0])
     if unknown or doubted or not misses:
         return _Reach(EffectState.UNKNOWN, reasons.of_unknown([*unknown, *doubted, *ways][0]))
-    # A rule that stops only a few connections says less than the one that stops the rest.
-    internet = network_ranges(INTERNET[rules.family])
-    last = max(reversed(misses), key=lambda way: bool(intersect(way.packets.source, internet)))
-    if connection.client != ClientKind.OUTSIDE and any(
+    return _of_misses(misses, entries, traced.rules.family, not any(way.exchange.works for way in ways))
+
+
+def _of_misses(misses: Sequence[GradedWay], entries: CalicoEntries, family: str, is_stopped: bool) -> _Reach:
+    if misses[0].connection.client != ClientKind.OUTSIDE and any(
             not way.exchange.works and is_of_policy(way.exchange.deciding_step) for way in misses):
         # A network policy that isolates pods is no fault.
         return _REACHED
-    return _Reach(EffectState.WITHOUT_EFFECT, reasons.of_floating_ip(last, entries),
-                  not any(way.exchange.works or way.exchange.last.verdict == UNKNOWN for way in ways))
+    # A rule that stops only a few connections says less than the one that stops the rest.
+    internet = network_ranges(INTERNET[family])
+    last = max(reversed(misses), key=lambda way: bool(intersect(way.packets.source, internet)))
+    return _Reach(EffectState.WITHOUT_EFFECT, reasons.of_floating_ip(last, entries), is_stopped)
 
 
 def _has_clients(traced: TracedNode, entries: CalicoEntries, hits: Sequence[GradedWay]) -> bool:

@@ -24,6 +24,7 @@ from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
 from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.model import BETWEEN, HEAD, LAST, Jump, SharedChain, Table
+from ...netfilter.rules.text import target_of
 from ...node_state.state import NodeState
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.rule_set import RuleSet
@@ -31,6 +32,7 @@ from ...trace.model.packets import Observer
 from ...trace.model.ranges import contains
 from ...trace.model.values import INTERNET, address_number
 from .. import names
+from ..address_names import rules_of_chain
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
 from .outcomes import (
     ALL_PORTS,
@@ -90,22 +92,28 @@ class JumpPlaces:
             chain = _ParentChain(traced, self._table, jump, foreign, [
                 connection for connection in intended_connections(self._entries, traced.links)
                 if _CONCERNS[shared.name](connection)])
-            if not traced.links.to_hosts or traced.rules.gaps or not chain.is_traced(default):
+            has_rules = any(rules_of_chain(self._rules, self._name, target_of(rule))
+                            for rule in rules_of_chain(self._rules, self._name, shared.name))
+            if not traced.links.to_hosts or traced.rules.gaps or (has_rules and not chain.is_traced(default)):
                 return jump
             best = chain.best_place(lowest) if jump.position == LAST and lowest < default else default
             if current is not None and current != best:
-                if chain.has_same_effect(current, best):
-                    best = current
-                elif chain.misses_more(current, best):
-                    self._node.facts.setdefault(MISPLACED, []).append(
-                        f"{self._rules.family}: another program's rule in chain {jump.parent} takes the packets of "
-                        f"{shared.name}")
+                best = self._kept_or_moved(chain, shared, current, best)
         except NetfilterError:
             return jump
         if best == default:
             return jump
         return jump._replace(position=BETWEEN, follows=frozenset(foreign[:best]),
                              precedes=frozenset(foreign[best:]).difference(foreign[:best]))
+
+    def _kept_or_moved(self, chain: _ParentChain, shared: SharedChain, current: int, best: int) -> int:
+        if chain.has_same_effect(current, best):
+            return current
+        if chain.misses_more(current, best):
+            self._node.facts.setdefault(MISPLACED, []).append(
+                f"{self._rules.family}: another program's rule in chain {shared.jumps[0].parent} takes the packets of "
+                f"{shared.name}")
+        return best
 
 
 class _ParentChain:
@@ -135,8 +143,11 @@ class _ParentChain:
         return any(answer for _connection, answer in answers_by_class(self._connections, test))
 
     def is_traced(self, place: int) -> bool:
-        """Return False if nothing is known about one of the connections."""
-        return not self._any(lambda *traced: all(way.grade == WayGrade.UNKNOWN for way in self._ways(place, *traced)))
+        """Return False if one of the connections is unknown, or if the node routes none of them."""
+        if self._any(lambda *traced: all(way.grade == WayGrade.UNKNOWN for way in self._ways(place, *traced))):
+            return False
+        return self._any(lambda *traced: any(way.exchange.works or way.exchange.deciding_step.table
+                                             for way in self._ways(place, *traced)))
 
     def has_same_effect(self, place: int, other: int) -> bool:
         """Return whether all connections end alike with the jump in two places."""

@@ -45,23 +45,32 @@ def with_placed_jumps(options: CalicoOptions, node: NodeState, other_programs: C
         if not shared.rules or jump.position == APPEND or options.bpf:
             return shared
         parent = change.state.current.dump.tables.get(table, EMPTY_TABLE).chains.get(jump.parent, [])
-        foreign = [rule for rule in parent if target_of(rule) != shared.name]
-        current = next((index for index, rule in enumerate(parent) if target_of(rule) == shared.name), None)
-        default = lowest = 0
-        if jump.position != HEAD:
-            default, lowest = len(foreign), _first_allowed_place(foreign)
-        current = current if current is not None and current >= lowest else None
-        lowest = lowest if options.insert_mode == INSERT else default
-        if (lowest == default and current in (None, default)) or (other_programs() and not options.takeover):
+        choice = _choice(parent, shared, options)
+        if choice is None or (other_programs() and not options.takeover):
             return shared
         # A rule of another kind, such as one that Felix has left, has an effect that no trace covers.
         if any(target_of(rule) not in _CHAINS_OF_ENTRIES for rule in change.tables_after[table].chains[shared.name]):
             return shared
-        return shared._replace(jumps=(places_in(table).place(shared, foreign, current, lowest),))
+        return shared._replace(jumps=(places_in(table).place(shared, *choice),))
 
     tables = {name: table._replace(shared_chains=tuple(placed(name, shared) for shared in table.shared_chains))
               for name, table in desired.tables.items()}
     return desired if tables == desired.tables else desired._replace(tables=tables)
+
+
+def _choice(parent: Sequence[str], shared: SharedChain,
+            options: CalicoOptions) -> tuple[list[str], int | None, int] | None:
+    """Return the arguments of ``JumpPlaces.place``; None if Felix's place is the only candidate."""
+    foreign = [rule for rule in parent if target_of(rule) != shared.name]
+    current = next((index for index, rule in enumerate(parent) if target_of(rule) == shared.name), None)
+    default = lowest = 0
+    if shared.jumps[0].position != HEAD:
+        default, lowest = len(foreign), _first_allowed_place(foreign)
+    if current is not None and current < lowest:
+        current = None
+    if options.insert_mode != INSERT:
+        lowest = default
+    return None if lowest == default and current in (None, default) else (foreign, current, lowest)
 
 
 def _first_allowed_place(foreign: Sequence[str]) -> int:

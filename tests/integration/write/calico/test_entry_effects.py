@@ -159,7 +159,8 @@ def test_floating_ips_share_a_trace_only_if_no_rule_tells_them_apart(site_with):
         f"route add 10.244.7.{number} dev pod{number}")])
     for rule in ("-d 10.244.7.17", "-m conntrack --ctorigdst 203.0.113.123", "-o pod31"):
         site.node.iptables("-I", "FORWARD", *rule.split(), "-j", "DROP")
-    mappings = [{"external": f"203.0.113.{100 + number}", "internal": f"10.244.7.{number}"} for number in (*numbers, 99)]
+    mappings = [{"external": f"203.0.113.{100 + number}", "internal": f"10.244.7.{number}"}
+                for number in (*numbers, 99)]
     result = run(site, floating_ip, mappings=mappings, check=True)
     assert [effect["entry"] for effect in result["entry_effects"] if effect["state"] != "in_effect"] == [
         "203.0.113.117", "203.0.113.123", "203.0.113.131", "203.0.113.199"]
@@ -183,6 +184,17 @@ def test_the_jump_of_a_blocked_range_moves_only_if_packets_pass(site_with, backe
     assert [source(site, own.unused[network]) for own, network in zip(ADDRESSES.values(), RANGES)] == [None, None]
 
 
+@pytest.mark.slow
+def test_the_place_of_felix_counts_while_the_node_has_no_route_for_the_packets(site_with):
+    site = site_with("kube-router", is_started=False)
+    run(site, service_loop_block, cidrs=RANGES[:1])
+    site.cni.start()
+    site.node.ip("route", "del", "default")
+    assert run(site, service_loop_block, cidrs=RANGES[:1])["changed"]
+    assert targets(site, "filter", "FORWARD")[0] == "cali-FORWARD"
+
+
+@pytest.mark.slow
 def test_the_place_of_felix_counts_if_the_effect_cannot_be_traced(site_with):
     site = site_with("flannel", is_started=False)
     masquerade(site)
