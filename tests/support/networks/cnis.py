@@ -111,8 +111,8 @@ class MasqueradingCni:
             self._call("DEL", name, pod.network,
                        {**self._bridge_configuration(pod.addresses), "prevResult": pod.result})
         except AssertionError as error:
-            # After a flush with the backend nft, the plugin deletes the link and then misses the pod's chain.
-            if not re.search(r"Chain 'CNI-\w+' does not exist", str(error)):
+            # After a flush, the plugin deletes the link and then misses the pod's chain.
+            if not re.search(r"Chain 'CNI-\w+' does not exist|Couldn't load target `CNI-", str(error)):
                 raise
         return pod
 
