@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Runs docs/guide/keep-kube-proxy.md as written, while clients connect to a Service through each node.
 
-kube-proxy is in iptables mode on node1 (nft) and node2 (legacy), and in nftables mode on node3. Each test continues the
-one before it, as the sections of the page do. The lab has neither a kubelet nor systemd, so the tests take their place.
+kube-proxy is in iptables mode on node1 (nft) and node2 (legacy), and in nftables mode on node3. The CNI masquerades by
+itself: the plugin bridge on node1, and flannel on the others. Each test continues the one before it, as the sections of
+the page do. The lab has neither a kubelet nor systemd, so the tests take their place.
 """
 
 from __future__ import annotations
@@ -17,20 +18,19 @@ from contextlib import ExitStack, contextmanager
 import pytest
 from lab import readme
 from lab.cluster import Lab
+from lab.cni import LabCni
 from lab.example import SITE, move_web1, replace_pod, save_files, start_clients, start_old_pod
 from lab.network import NUMBERS, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of, type_commands
 from support.harness.manual_page import PageBlock, blocks_of
 from support.harness.waiting import wait_until
-from support.packets.traffic import request, run_server
 
 pytestmark = pytest.mark.spoils_lab
 
 _PAGE = (readme.TOP / "docs/guide/keep-kube-proxy.md").read_text(encoding="utf-8")
 _STATE = "/var/lib/nodenet"
 _FLOATING_IP, _SECOND_FLOATING_IP = "198.51.100.10", "198.51.100.11"
-_OUTSIDE = "192.0.2.50"
 _TIMEOUT = "net.netfilter.nf_conntrack_tcp_timeout_established"
 
 
@@ -61,20 +61,12 @@ def _without_lost_connections(lab: Lab) -> Iterator[None]:
     assert all(succeeded and not failed for succeeded, failed, _errors in results), results
 
 
-def _add_pod(lab: Lab, name: str, number: int, address: str) -> None:
-    lab.kubectl("-n", "mail", "run", name, "--image=none",
-                "--overrides", json.dumps({"spec": {"nodeName": f"node{number}"}}))
-    lab.kubectl("-n", "mail", "patch", "pod", name, "--subresource=status",
-                "-p", json.dumps({"status": {"phase": "Running", "podIP": address}}))
-
-
 def _start_smtp(lab: Lab, number: int) -> None:
     """Create the pod of the floating IP on a node, and add the page's route. That node's server answers for it."""
-    lab.kubectl("-n", "mail", "delete", "pod", "smtp-0", "--force", "--ignore-not-found")
     for other in NUMBERS:
         lab.exec(f"server{other}", "ip", "address", "flush", "to", f"10.244.{other}.30/32")
     lab.exec(f"server{number}", "ip", "address", "add", f"10.244.{number}.30/32", "dev", "eth0")
-    _add_pod(lab, "smtp-0", number, f"10.244.{number}.30")
+    lab.run_pod("mail", "smtp-0", f"10.244.{number}.30")
     [route] = re.findall(r"(?m)^ip route .*", _PAGE)
     lab.exec("client", *route.replace(node_address(1), node_address(number)).split())
 
@@ -98,10 +90,8 @@ def _proxy_rules(lab: Lab) -> object:
     return _rules(lab, "KUBE-"), lab.exec("node3", "nft", "--stateless", "list", "table", "ip", "kube-proxy")
 
 
-def _assert_masquerading(lab: Lab) -> None:
-    with run_server(lab.network["client"], "outside", SERVER_PORT):
-        replies = [request(lab.network[f"pod{number}"], "tcp", _OUTSIDE, SERVER_PORT, seconds=9) for number in NUMBERS]
-    assert [reply and reply.client for reply in replies] == list(map(node_address, NUMBERS))
+def _assert_masquerading(cni: LabCni) -> None:
+    assert [cni.source_seen(f"pod{number}") for number in NUMBERS] == list(map(node_address, NUMBERS))
 
 
 def _stop_follower(lab: Lab, name: str, followers: dict[str, str]) -> None:
@@ -116,19 +106,27 @@ def followers() -> dict[str, str]:
     return {}
 
 
-def test_review_and_write(lab: Lab) -> None:
+@pytest.fixture(scope="module")
+def cni(lab: Lab) -> Iterator[LabCni]:
+    with ExitStack() as cleanup:
+        yield LabCni(lab, {1: "bridge", 2: "flannel", 3: "flannel"}, cleanup)
+
+
+def test_review_and_write(lab: Lab, cni: LabCni) -> None:
+    lab.wait_until_delivering()
     lab.kubectl("create", "namespace", "mail")
     wait_until(lambda: lab.kubectl("-n", "mail", "get", "serviceaccounts", "-o", "name"), "pods can be created")
     for number in NUMBERS:
-        _add_pod(lab, f"client-{number}", number, f"10.244.{number}.20")
-        lab.nodes[f"node{number}"].add_pod(lab.network[f"pod{number}"])
+        lab.run_pod("mail", f"client-{number}", f"10.244.{number}.20")
+        for pod in (f"pod{number}", f"server{number}"):
+            lab.nodes[f"node{number}"].add_pod(lab.network[pod])
     _start_smtp(lab, 1)
     export, site, inventory, *commands = _section("Review and write")
     save_files(lab, export.text, {block.argument: block.text for block in (site, inventory)})
     with _without_lost_connections(lab):
         _reviewed, written = follow_blocks(lab, commands)
     _wait_for_smtp(lab, 1)
-    _assert_masquerading(lab)
+    _assert_masquerading(cni)
     assert _nodes_with_rule(lab, "cali-cidr-block -d 10.96.0.0/12") == list(lab.nodes)
     assert "1 works" in written.flat and "metal.nodenet.rollback" in written.flat
 
@@ -145,6 +143,22 @@ def test_the_nightly_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab:
     _wait_for_smtp(lab, 3)
 
 
+def test_new_pods_and_a_restart_of_the_cni_fail_no_audit_and_need_no_repair(lab: Lab, cni: LabCni) -> None:
+    with _without_lost_connections(lab):
+        cni.restart()
+        for number in NUMBERS:
+            cni.add_pod(f"new{number}", number, 77, {8443: SERVER_PORT})
+        rules = _rules(lab, "")
+        [audited] = follow_blocks(lab, _section("Audit"))
+        follow_blocks(lab, _section("Run every night"))
+    assert "3 nodes: 3 ok" in audited.stdout
+    assert _rules(lab, "") == rules
+    for number in NUMBERS:
+        assert cni.source_seen(f"new{number}") == node_address(number)
+        cni.remove_pod(f"new{number}")
+    _wait_for_smtp(lab, 3)
+
+
 def test_a_harmful_edit_fails_the_nightly_run(lab: Lab) -> None:
     [nightly] = _section("Run every night")
     rules = _rules(lab, "cali")
@@ -153,7 +167,7 @@ def test_a_harmful_edit_fails_the_nightly_run(lab: Lab) -> None:
     assert _rules(lab, "cali") == rules
 
 
-def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab) -> None:
+def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab, cni: LabCni) -> None:
     [audit], [restart] = _section("Audit"), _section("After a flush")
     flushed = {"node1": 1, "node3": 3}
     for name, number in flushed.items():
@@ -163,12 +177,16 @@ def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab) -
         lab.exec(name, "python3", f"{_STATE}/agent/nodenet.pyz", "heal")
         assert lab.probe(f"pod{number}", "10.96.0.81", 80) is None
     _wait_for_smtp(lab, 3)
-    _assert_masquerading(lab)
+    # The CNI has lost its rules, so this is the work of Calico's.
+    _assert_masquerading(cni)
     failed = type_commands(lab, audit.text)
 
-    for name in flushed:
+    for name, number in flushed.items():
         type_commands(lab, restart.text.replace("node1", name)).ok()
         lab.proxies[name].start()
+        cni.restart(number)
+        cni.recreate_pods(number)
+    _start_smtp(lab, 3)
     move_web1(lab, 1)
     lab.wait_until_delivering()
     with _without_lost_connections(lab):
@@ -225,7 +243,7 @@ def test_the_audit_warns_only_about_the_follower_that_has_stopped(lab: Lab, foll
     assert [finding["nodes"] for finding in report["findings"] if finding["code"] == "agent-gone"] == [["node1"]]
 
 
-def test_remove_leaves_the_services(lab: Lab, followers: dict[str, str]) -> None:
+def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, str]) -> None:
     for name in list(followers):
         _stop_follower(lab, name, followers)
     rules = _proxy_rules(lab)
@@ -235,6 +253,7 @@ def test_remove_leaves_the_services(lab: Lab, followers: dict[str, str]) -> None
         move_web1(lab, 1)
     assert "LOSS" in refused.stdout and "default/web1" not in refused.stdout
     assert not _nodes_with_rule(lab, "cali")
+    _assert_masquerading(cni)
     assert all(node.run("test", "-e", _STATE).returncode for node in lab.nodes.values())
 
 
