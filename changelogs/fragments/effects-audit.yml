@@ -18,7 +18,8 @@ bugfixes:
     Diagnosis (verify) - ``floating-ip-dead`` was reported for a living pod in an archive of a node with Cilium or Open
     vSwitch, and for a pod that was restarting.
   - >-
-    Roles (review) - the reason of an unmet expectation named the last node of the path, also for a rule of the first one.
+    Roles (review) - the reason of an unmet expectation named the last node of the path, also for a rule of the first
+    one.
   - >-
     Change windows - a floating IP that returned to a node with an old rule for it was not tried, as if its pod were
     gone. The result now says that it still needs its route.
