@@ -131,8 +131,12 @@ class _ParentChain:
         rules = self._traced.rules.after
         table = rules.iptables[self._table]
         chain = [*self._foreign[:place], self._jump.rule, *self._foreign[place:]]
-        return rules.with_tables({**rules.tables,
-                                  self._table: Table({**table.chains, self._jump.parent: chain}, table.policies)})
+        rules = rules.with_tables({**rules.tables,
+                                   self._table: Table({**table.chains, self._jump.parent: chain}, table.policies)})
+        if self._jump.parent == "POSTROUTING":
+            # Behind a firewall that admits only some servers, each rule would look like an exception for these.
+            rules.hooks["FORWARD"] = [base for base in rules.hooks.get("FORWARD", ()) if base.priority < 0]
+        return rules
 
     def _ways(self, place: int, connection: IntendedConnection, observer: Observer | None) -> list[GradedWay]:
         if observer is None:

@@ -124,6 +124,14 @@ def test_an_exception_of_the_administrator_keeps_its_effect(site_with, rule, see
     assert not masquerade(site)["changed"]
 
 
+def test_the_server_sees_the_nat_address_behind_a_firewall_that_admits_only_this_server(site_with):
+    site = site_with("bridge")
+    site.node.iptables("-P", "FORWARD", "DROP")
+    site.node.iptables("-A", "FORWARD", "-d", V4.outside, "-p", "udp", "--dport", "8080", "-j", "ACCEPT")
+    assert states(masquerade(site))[0] == "in_effect"
+    assert source(site, V4.outside) == V4.nat
+
+
 def test_a_pod_reaches_its_own_floating_ip_beside_the_plugin_bridge(site_with):
     site = site_with("bridge")
     run(site, calico_masq, pools=POOLS)
