@@ -44,8 +44,8 @@
       register: fleet_question
 
     # Each node tells which one comes next. While the loop runs, fleet_read is the result for the node before.
-    # A node is read, can resolve a name, and has up to ten steps in which it follows real packets. If its rules have the
-    # destination as a floating IP, the question begins again.
+    # A node is read, can resolve a name, and has up to ten steps in which it follows real packets. If its rules have
+    # the destination as a floating IP, the question begins again.
     - name: Read the nodes that the request reaches
       metal.nodenet.explain_step:
         question: "{{ fleet_question.question }}"
