@@ -121,7 +121,8 @@ def _has_clients(traced: TracedNode, entries: CalicoEntries, hits: Sequence[Grad
     if not hits or hits[0].connection.client != ClientKind.OUTSIDE or entries.pools:
         return bool(hits)
     sources, pod = union(way.packets.source for way in hits), hits[0].connection.target[0]
-    around = union([sources, *traced.links.to_pods.values(), traced.rules.after.received])
+    around = union([sources, *traced.links.to_pods.values(), *map(traced.rules.subnets, traced.links.to_pods),
+                    traced.rules.after.received])
     network: Ranges = next(((first, end) for first, end in intervals(around) if first <= pod < end), ())
     hosts = union([traced.rules.surroundings.networks, network_ranges(INTERNET[traced.rules.family])])
     return bool(subtract(sources, network) or intersect(sources, hosts))
