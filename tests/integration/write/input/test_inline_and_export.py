@@ -130,6 +130,7 @@ def test_a_detected_option_is_not_lost_with_its_kind(nft_node, tmp_path):
 def test_the_review_names_the_object_that_an_earlier_run_has_ignored(nft_node, tmp_path, remember):
     nft_node.add_interface("wan0", ["203.0.113.11/24"])
     nft_node.ip("route", "add", "default", "via", "203.0.113.1")
+    nft_node.exec("sysctl", "-qw", "net.ipv4.ip_forward=1")
     arguments = options(MASQ, tmp_path, [NODE, SNAT], {**POOLS, "node_remember": remember, "node_name": "node1"})
     run(nft_node, MASQ, {**arguments, "cluster": None})
     (tmp_path / "plan").mkdir()
