@@ -11,6 +11,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..agent.installed_agent import AGENT_OUTDATED, OutdatedAgentError
+from ..cluster.kinds import MissingKindError
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..reconcile.failure import ReconcileError
@@ -23,6 +24,8 @@ WARNINGS = "nodenet_warnings"
 STOPS_ROLE = "stops_role"
 #: That of one which stops all hosts; see ``MissingKindError``.
 WRONG_CLUSTER = "nodenet_wrong_cluster"
+#: That of one whose input is missing, which no earlier step of the run can change.
+LACKS_INPUT = "nodenet_lacks_input"
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
@@ -58,9 +61,11 @@ def outcome_of(action: Callable[[], dict[str, Any]], params: Mapping[str, Any]) 
         return {"msg": _message(params, error), **error.details}, True
     except OutdatedAgentError as error:
         return {"msg": _message(params, error), "changed": False, AGENT_OUTDATED: True}, True
+    except MissingKindError as error:
+        cause = WRONG_CLUSTER if error.disproves_cluster else LACKS_INPUT
+        return {"msg": _message(params, error), "changed": False, cause: True}, True
     except (NetfilterError, ValueError, PermissionError) as error:
-        proof = {WRONG_CLUSTER: True} if getattr(error, "disproves_cluster", False) else {}
-        return {"msg": _message(params, error), "changed": False, **proof}, True
+        return {"msg": _message(params, error), "changed": False}, True
 
 
 def _message(params: Mapping[str, Any], error: Exception) -> str:

@@ -102,7 +102,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
          warnings: list[str], may_write: bool = True,
          open_results: dict[str, OpenResult] | None = None) -> dict[str, Any]:
     options = definition.options.from_params(with_one_file(params), check_mode)
-    _check_input(options)
+    check_input(options)
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
@@ -185,7 +185,8 @@ def _with_held_addresses(result: RunResult, module: str) -> RunResult:
     return result._replace(held_addresses=held) if any(held) else result
 
 
-def _check_input(options: ModuleOptions) -> None:
+def check_input(options: ModuleOptions) -> None:
+    """Raise ``ValueError`` if a run that computes rules has none of its inputs."""
     inputs = options.INPUTS
     if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
         # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.

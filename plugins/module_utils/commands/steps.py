@@ -33,7 +33,8 @@ from ..state_dir import StateDir
 from ..system.localnet import AFTER_RULES, BEFORE_RULES, ServiceRules, planned_service_rules
 from ..system.system_change import SYSTEM_CHANGES
 from .last_rules import TAKING_PORTS
-from .module_exit import STOPS_ROLE, WARNINGS, WRONG_CLUSTER, exit_with, outcome_of
+from .missing_input import has_no_input, may_lack_input, result_without_input
+from .module_exit import LACKS_INPUT, STOPS_ROLE, WARNINGS, WRONG_CLUSTER, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
 
@@ -200,24 +201,32 @@ class _StepsRun:
         return []
 
     def _find_obstacles(self, steps: Sequence[_Step], finds_lockouts: bool) -> None:
-        """Add the errors that stop a role before its first write: a null, an empty text, or a running kube-proxy."""
+        """Add the errors that stop a role before its first write: a null, missing input, or a running kube-proxy."""
         changes_host = self.results.get(BEFORE_RULES, {}).get("changed")
         for step in steps:
-            options = step["options"]
-            is_needed = options.get("blanks") or changes_host or (finds_lockouts and _can_concern_others(step))
-            if step["module"] in MODULE_ORDER and is_needed:
-                result = self.results.get(step["name"]) or self._checked(step)
-                self.concerns_others |= LOCKOUTS in result or WRONG_CLUSTER in result
-                if OBSTACLE in result:
-                    self.results[step["name"]] = {**_FAILED, "msg": result[OBSTACLE], STOPS_ROLE: True}
-                elif result.get("failed") and options.get("blanks") and WRONG_CLUSTER not in result:
-                    self.results[step["name"]] = {**result, STOPS_ROLE: True}
+            if step["module"] not in MODULE_ORDER:
+                continue
+            has_doubtful_input = step["options"].get("blanks") or may_lack_input(definition_of(step["module"]),
+                                                                                 step["options"])
+            if has_doubtful_input or changes_host or (finds_lockouts and _can_concern_others(step)):
+                self._add_obstacle(step)
+
+    def _add_obstacle(self, step: _Step) -> None:
+        result = self.results.get(step["name"]) or self._checked(step)
+        self.concerns_others |= LOCKOUTS in result or WRONG_CLUSTER in result
+        is_about_input = step["options"].get("blanks") or LACKS_INPUT in result
+        if OBSTACLE in result:
+            self.results[step["name"]] = {**_FAILED, "msg": result[OBSTACLE], STOPS_ROLE: True}
+        elif result.get("failed") and is_about_input and WRONG_CLUSTER not in result:
+            self.results[step["name"]] = {**result, STOPS_ROLE: True}
 
     def _checked(self, step: _Step) -> _Result:
         """Return the result of a module in check mode, without its effects on traffic."""
         definition = definition_of(step["module"])
         # These two judge a plan that may depend on what the earlier modules write.
         options = {name: value for name, value in self._options(step).items() if name not in ("refuse", "expect_plan")}
+        if has_no_input(definition, options) and (result := _without_input(definition, options)):
+            return result
         checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(options)
         if checked.error_messages:
             return {"failed": True, "msg": "; ".join(checked.error_messages)}
@@ -251,6 +260,8 @@ class _StepsRun:
         if step["module"] not in MODULE_ORDER:
             return self._command_result(step["module"], options, self._is_check or not may_write)
         definition = definition_of(step["module"])
+        if has_no_input(definition, options):
+            return _without_input(definition, options)
         params = _validated(definition.options.module_arguments(), options)
         if params is None:
             return None
@@ -320,6 +331,12 @@ def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
 def _validated(arguments: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any] | None:
     checked = ArgumentSpecValidator(**arguments).validate(options)
     return None if checked.error_messages else dict(checked.validated_parameters)
+
+
+def _without_input(definition: Any, options: Mapping[str, Any]) -> _Result | None:
+    """Return the result of a module that has no input; None if its other options are invalid."""
+    params = _validated({"argument_spec": definition.options.argument_spec()}, options)
+    return None if params is None else result_without_input(definition, params)
 
 
 def _has_new_cluster(module: str, params: Mapping[str, Any]) -> bool:

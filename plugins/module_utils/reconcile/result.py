@@ -37,6 +37,8 @@ UNKNOWN_LOCKOUT = "ansible-port"
 HELD_ADDRESSES = "nodenet_held_addresses"
 #: And in check mode, the result of ``PlanSummary.own_sha256``.
 OWN_SHA256 = "nodenet_own_sha256"
+#: And ``RunResult.desired_sha256``.
+DESIRED_SHA256 = "nodenet_desired_sha256"
 #: ``RunResult.older_objects``, and ``RunResult.last_stamp``, from which the controller computes them.
 OLDER_OBJECTS, LAST_STAMP = "nodenet_older_objects", "nodenet_last_stamp"
 #: The result of :func:`edits_in`.
@@ -99,6 +101,8 @@ class RunResult(NamedTuple):
     last_stamp: tuple[str, str] | None = None
     #: The running program to which a removal has left the rules.
     left_to: str = ""
+    #: In a look: the result of that function in ``agent/unread_objects.py``.
+    desired_sha256: str = ""
 
     @property
     def changed(self) -> bool:
@@ -116,7 +120,8 @@ class RunResult(NamedTuple):
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
                   REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts,
-                  OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp, OBSTACLE: self.obstacle}
+                  OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp, OBSTACLE: self.obstacle,
+                  DESIRED_SHA256: self.desired_sha256}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:

@@ -42,7 +42,8 @@ argument_specs:
         description:
           - Accept input without any pool. By default, the module fails in this
             case, because the cause is usually a failed read, and the run would
-            stop all masquerading.
+            stop all masquerading. An empty O(calico_nat_masq_pools) needs this
+            only on a node that has pools.
           - Also accept a O(calico_nat_cluster) without Nodes or without FelixConfiguration
             on a node whose rules depend on them.
         type: bool

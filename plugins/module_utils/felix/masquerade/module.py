@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -14,11 +14,13 @@ from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read
 from ...cluster.kinds import MissingKindError, describe_missing, kinds_read
 from ...netfilter.model import IPV4
 from ...reconcile.context import RunContext
-from ...reconcile.definition import Detection
+from ...reconcile.definition import Detection, EarlierRuns
 from ...reconcile.origin import Origin
 from .. import names
 from ..definition import calico_module
 from ..desired import ManagerRules
+from ..detect.detect import Adjustment
+from ..detect.sources import Setting
 from ..fields import as_member
 from ..ip_pools import read_pools
 from ..module import Manager
@@ -30,6 +32,7 @@ from .objects import read_hosts
 from .released_addresses import released_flows
 
 _NO_MASQUERADING = "This run would stop all masquerading"
+_EMPTY_LIST = "pools: the list is empty"
 
 
 def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
@@ -38,7 +41,7 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
     ``objects``: those in the cluster file, if the caller has read them.
     """
     warnings: list[str] = []
-    pool_objects, host_objects, source = options.pools or [], options.hosts, "pools: the list is empty"
+    pool_objects, host_objects, source = options.pools or [], options.hosts, _EMPTY_LIST
     cluster = ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
@@ -48,7 +51,7 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
         if options.exclusions == POOLS_AND_HOSTS and not host_objects:
             host_objects = found["Node"]
             _refuse_loss_of_hosts(options, objects, context)
-    if not pool_objects and not options.allow_empty and options.has_desired_state:
+    if not pool_objects and _needs_pools(options, context):
         raise MissingKindError(source, _NO_MASQUERADING, advice_for_last_entry(options))
     pools, pool_warnings = read_pools(pool_objects)
     if not pools:
@@ -69,6 +72,28 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
     context.dead_flows = partial(released_flows, flows(IPV4), options.nat_outgoing_address, context)
     return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools,
                    stale_flows=(lambda _tables, state: flows(state.family), lambda family, *_tables: flows(family)))
+
+
+def _needs_pools(options: MasqueradeOptions, context: RunContext) -> bool:
+    """Return whether input without pools is an error. An empty list is one only if the node masquerades."""
+    if options.allow_empty or not options.has_desired_state:
+        return False
+    if options.pools is None:
+        return True
+    return options.state == "present" and has_rule(options, context, Sign(names.NAT_OUTGOING))
+
+
+def _refuse_loss_of_stored_pools(options: MasqueradeOptions, _settings: Mapping[str, Setting], _context: RunContext,
+                                 earlier: EarlierRuns) -> Adjustment:
+    """Raise ``MissingKindError`` for an empty list on a node that would restore pools, as after a flush."""
+    replaces_stored = options.state == "present" and options.remember and options.exclusive
+    if not (replaces_stored and earlier.params) or options.pools != [] or options.allow_empty:
+        return Adjustment()
+    stored = earlier.params.get("pools")
+    had_exported_pools = stored is None and not earlier.params.get("allow_empty")
+    if stored or had_exported_pools:
+        raise MissingKindError(_EMPTY_LIST, _NO_MASQUERADING)
+    return Adjustment()
 
 
 def _refuse_loss_of_hosts(options: MasqueradeOptions, objects: Sequence[Any], context: RunContext) -> None:
@@ -94,4 +119,5 @@ def needed_kinds(found: Detection[MasqueradeOptions], _read: set[str], context: 
 
 
 CALICO_MASQ = calico_module(
-    "calico_masq", MasqueradeOptions, read_manager, absent_rules, needed_kinds=needed_kinds, refuses_empty=True)
+    "calico_masq", MasqueradeOptions, read_manager, absent_rules, _refuse_loss_of_stored_pools,
+    needed_kinds=needed_kinds, refuses_empty=True)

@@ -14,6 +14,7 @@ from ...common.report.diff import IS_SUMMARISED
 from ...common.report.repeats import without_warnings
 from ...common.report.results import error_of
 from ...common.runtime.private_names import task_of
+from ...common.runtime.task_result import shown_as_skipped
 from ...common.variables.evaluated_once import HAS_LOOK
 from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
 from ..journal.entries import JournalStep
@@ -83,6 +84,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
             record.results.pop(module, None)
         record.save()
     result.pop(IS_SUMMARISED, None)
+    result.update(shown_as_skipped("skip_reason" in result))
     return without_warnings(result, summarised)
 
 

@@ -44,7 +44,6 @@ MASQUERADE: list[Case] = [(calico_masq, {"pools": [POOL], **arguments}, words) f
     ({"exclusions": "pools_and_hosts", "hosts": [7]}, ["hosts[0]", "7"]),
     ({"calico_version": "2.6"}, ["calico_version", "2.6"]),
     ({"max_ipset_size": 0}, ["max_ipset_size", "0"]),
-    ({"pools": []}, ["pools", "allow_empty"]),
     ({"pools": [{"cidr": "10.0.0.0"}]}, ["pools[0]", "cidr", "10.0.0.0"]),
     ({"pools": [{"cidr": "10.0.0.0/33"}]}, ["pools[0]", "10.0.0.0/33"]),
     ({"pools": [{"cidr": "10.0.0.0/8", "nat": True}]}, ["pools[0]", "nat"]),
