@@ -11,7 +11,6 @@ from dataclasses import replace
 from functools import partial
 
 from ..cluster.input import cluster_objects
-from ..cluster.kinds import LOCAL_POD
 from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
@@ -21,7 +20,7 @@ from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.flow_cleanup import is_interrupted
-from ..reconcile.owner import Owner, is_followed_node, owner_of
+from ..reconcile.owner import Owner, owner_of
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions, RunOptions
@@ -31,16 +30,14 @@ from ..stored.formats import LAST_APPLIED
 from . import last_applied
 from .commit_confirm import guard, later_changes, writes
 from .commit_confirm.confirm import finish_confirmation
-from .contradictions import contradictions, has_other_rules
+from .contradictions import contradictions
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
 from .entry_records import read_record, record_entries
-from .follow.resources import follows_cluster
 from .followed_input import (
     FollowedInput,
     followed_input,
     input_for_check,
     may_be_followed,
-    stored_cluster,
     unfollowed_names,
     wait_for_follower,
     with_stored_cluster,
@@ -56,6 +53,7 @@ from .lost_values import BlankJudge
 from .option_changes import configured_changes, given_changes, option_changes, with_observed
 from .result_cache import ResultCache, is_cacheable
 from .taken_over import has_other_objects, options_before
+from .unread_objects import desired_sha256, differs_only_in_unread_objects
 
 #: The options with objects that change in a cluster without anybody's edit of the variables.
 _OF_CLUSTER = ("cluster", "services", "endpoint_slices", "hosts", "objects", "bgp_configuration", "named_pods")
@@ -124,6 +122,8 @@ class _Session:
         #: The result of the module's ``input_check``. None until ``_build`` has run.
         self._plan_check: PlanCheck | None = None
         self._changes_rules = False
+        #: Whether the node keeps an older cluster file, because that gives the same rules.
+        self._keeps_cluster = False
         #: In a handover to the follower: the old values of the changed options, if they are known.
         self._options_before: Params | None = None
         #: The fields of the result with these names.
@@ -156,6 +156,9 @@ class _Session:
         elif not self._context.may_write:
             # The look of a pinned run has found no change. Its result is compared with the plan.
             result = self._with_review(result)
+        if not self._context.may_write:
+            result = result._replace(
+                desired_sha256=desired_sha256(self._module, self._followed_detection(), self._context))
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result
@@ -340,10 +343,12 @@ class _Session:
     def _record(self) -> None:
         """Record what later runs need to know of a run whose desired state the node now has."""
         detection, stored = self._detection, self._stored
+        # Only the stored file is certain to stay in the cache.
+        task = with_stored_cluster(self._task, stored, self._state_dir) if self._keeps_cluster else self._task
         record_run(stored.module, detection)
-        record_input(stored.module, self._task, detection.params)
+        record_input(stored.module, task, detection.params)
         if self._followed_objects is None:
-            record_stamp(self._task)
+            record_stamp(task)
         if detection.record:
             record_entries(self._state_dir, stored.module, detection.record(), stored.params is not None)
 
@@ -355,33 +360,13 @@ class _Session:
         configuration, cluster_file = last_applied.refer_to_copy(self._state_dir, configuration)
         if last_applied.is_stored(self._state_dir, configuration, self._is_guarded):
             return False
-        if self._has_only_newer_export(configuration) or self._has_only_moved_pods(configuration):
+        if differs_only_in_unread_objects(self._module, self._detection, self._context, self._stored, configuration):
+            self._keeps_cluster = True
             return False
         if not options.check_mode:
             self._before_write(writes.OBJECTS if _has_same_options(self._stored, configuration) else writes.OPTIONS)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
-
-    def _has_only_moved_pods(self, new: Configuration) -> bool:
-        """Return whether only the places of named pods differ, which the follower knows better."""
-        pods = (self._stored.params or {}).get("named_pods")
-        if not (pods and new.params and LOCAL_POD in (self._followed.objects or ())):
-            return False
-        with_old_pods = new._replace(params={**new.params, "named_pods": pods})
-        return last_applied.is_stored(self._state_dir, with_old_pods, self._is_guarded)
-
-    def _has_only_newer_export(self, new: Configuration) -> bool:
-        """Return whether a Calico module with its own entries gets the same rules from a followed node's stored file.
-
-        Each moved pod changes the export, and the modules that follow the cluster keep their file, too.
-        """
-        stored, state_dir = self._stored, self._state_dir
-        if self._module.has_services or follows_cluster(new) or not is_followed_node(state_dir):
-            return False
-        if not (new.cluster_sha256 and stored_cluster(stored, state_dir)):
-            return False
-        has_same_options = last_applied.is_stored(state_dir, new.with_source_of(stored), self._is_guarded)
-        return has_same_options and not has_other_rules(self._module, self._detection, self._context, stored, new)
 
 
 def _has_same_options(old: Configuration, new: Configuration) -> bool:
