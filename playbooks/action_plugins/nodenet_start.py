@@ -142,7 +142,7 @@ class ActionModule(Step):
     def _input(self, window: Window) -> dict[str, Any]:
         snapshot = self._snapshot(window)
         plan, hosts = window.plan, self.variables.get("ansible_play_hosts_all")
-        if plan and not all(map(plan.is_followed, hosts)) and (problem := plan.input_problem(snapshot)):
+        if plan and any(map(plan.pins_objects, hosts)) and (problem := plan.input_problem(snapshot)):
             raise NotAsPlannedError(problem + plan.about_play(self.host))
         return snapshot
 

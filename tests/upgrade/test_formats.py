@@ -124,6 +124,8 @@ def saved_settings(state_dir):
 
 def current_formats(folder):
     record(folder, lambda fleet, playbook: fleet.run(playbook).ok())
+    # Whether a run with changes is cached is not certain.
+    (folder / "state/cache/result-kube_nat_chains.json").unlink(missing_ok=True)
     (folder / "state/other/cache").mkdir(parents=True)
     with node() as one:
         # Only a run without changes is certain to be cached.
@@ -181,6 +183,11 @@ def current_formats(folder):
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 
 
+def with_any_pending_module(lines):
+    """Only the modules that change in the last run have a pending file. Those in ``applied`` name all."""
+    return {re.sub(r"^file: pending/\w+", "file: pending/MODULE", line) for line in lines}
+
+
 @pytest.mark.slow
 def test_each_format_has_the_keys_of_its_version(tmp_path):
     known = json.loads(Path(__file__).with_name("formats.json").read_text())
@@ -189,4 +196,6 @@ def test_each_format_has_the_keys_of_its_version(tmp_path):
     known, current = (json.loads(json.dumps(one).replace(".explicit: list", ".explicit[]: str"))
                       for one in (known, current))
     (tmp_path / "formats.json").write_text(json.dumps(current, indent=1) + "\n")
-    assert current == {name: known.get(name) for name in current}, f"{tmp_path}/formats.json has the current keys"
+    assert {name: with_any_pending_module(lines) for name, lines in current.items()} == {
+        name: with_any_pending_module(known.get(name, ())) for name in current
+    }, f"{tmp_path}/formats.json has the current keys"

@@ -66,17 +66,24 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
 
 def _with_outlook(plan: NodePlan, modules: NodeModules, window: Window, needs_outlook: bool,
                   is_summarised: bool) -> tuple[NodePlan, dict[str, Any] | None]:
-    has_gate = window.compares_losses or modules.needs_verdict
-    is_gate = has_gate and plan.changes_rules
+    compares_losses = _compares_losses(plan, modules, window)
+    is_gate = plan.changes_rules and (compares_losses or modules.needs_verdict)
     # For the effects of entries, a check returns the outlook of a node without changes, too.
     has_news = plan.changes_rules or modules.traces_paths or modules.record.outlook is not None
     if needs_outlook or is_gate or (is_summarised and has_news):
         plan = plan._replace(outlook=modules.outlook(plan.results, is_gate))
-    if not (plan.changes_rules and window.compares_losses):
+    if not (plan.changes_rules and compares_losses):
         return plan, None
     if plan.outlook and plan.outlook.get("failed"):
         return plan, failure_of(OUTLOOK, plan.outlook)
     return plan, refused_task(window.loss_problem(modules.host, *plan))
+
+
+def _compares_losses(plan: NodePlan, modules: NodeModules, window: Window) -> bool:
+    """Return whether a node may have only the losses that the pinned plan has shown."""
+    pinned = window.plan
+    return window.compares_losses or bool(
+        pinned and pinned.may_have_other_losses(modules.host, plan.results, modules.sent))
 
 
 def system_failure(modules: NodeModules, window: Window | None = None) -> dict[str, Any] | None:

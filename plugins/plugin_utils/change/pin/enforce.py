@@ -16,7 +16,7 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mapping_in
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.messages import first_names
-from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
+from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ....module_utils.system.system_change import SystemChange
@@ -170,26 +170,45 @@ class EnforcedPlan:
         planned = self._plan["hosts"][host].get(module)
         if planned is None:
             return
-        result = self._after_earlier_role(host, module, result)
+        result = self._without_rules_of_others(host, module, result)
         current = result.get("plan_sha256", "")
         followed = (self._pinned("followed", host) or {}).get(module)
         if followed is not None:
             yield from self._differences_of_followed(host, module, result, modules, followed)
+        elif planned and not current and self._has_other_rules(host, module, result):
+            yield from self._changed_options(host, module, modules) or [
+                f"{module}: the input has changed since the plan, and no longer gives the planned rules"]
         elif self._review:
             stored = self._review["hosts"].get(host, {}).get(module)
             texts = unreviewed(stored, self._review["changes"], planned, result) if stored else ["it was not reviewed"]
             yield from (f"{module}: {text}" for text in texts)
         elif current != planned:
             # A node with nothing to change has the planned state, unless other options have dropped the change.
-            options = (self._pinned("options", host) or {}).get(module)
-            causes = [] if options is None else list(changed_options(module, options, modules.options(module)))
+            causes = self._changed_options(host, module, modules)
             yield from causes
             if current and not causes:
                 yield f"{module}: expect_plan: the node or the input has changed since the plan"
 
-    def _after_earlier_role(self, host: str, module: str, result: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Return the result of a later role with the planned hash, if only the rules of others differ."""
-        if OWN_SHA256 in result and result[OWN_SHA256] == (self._pinned("own_changes", host) or {}).get(module):
+    def _changed_options(self, host: str, module: str, modules: CheckedModules) -> list[str]:
+        options = (self._pinned("options", host) or {}).get(module)
+        return [] if options is None else list(changed_options(module, options, modules.options(module)))
+
+    def _calico_hashes(self, host: str) -> dict[str, Any]:
+        """Return the hashes by module if the plan leaves the host's Services to another program; otherwise none."""
+        if KUBE_PROXY in (self._plan["hosts"].get(host) or ()):
+            return {}
+        return self._pinned("calico", host) or {}
+
+    def _has_other_rules(self, host: str, module: str, result: Mapping[str, Any]) -> bool:
+        """Return whether the desired state is known to differ from the planned one."""
+        planned = mapping_in(self._calico_hashes(host), module).get("rules")
+        return bool(planned) and planned != result.get(DESIRED_SHA256)
+
+    def _without_rules_of_others(self, host: str, module: str, result: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return a result with the planned hash, if only rules of an earlier role, kube-proxy or the CNI differ."""
+        planned = (mapping_in(self._calico_hashes(host), module).get("changes")
+                   or (self._pinned("own_changes", host) or {}).get(module))
+        if OWN_SHA256 in result and result[OWN_SHA256] == planned:
             return {**result, "plan_sha256": self._plan["hosts"][host][module]}
         return result
 
@@ -198,14 +217,25 @@ class EnforcedPlan:
         if not result.get("followed"):
             yield f"{module}: it was planned with the objects of nodenet-follow, which this run would replace"
             return
-        options = (self._pinned("options", host) or {})[module]
-        causes = list(changed_options(module, options, modules.options(module)))
+        causes = self._changed_options(host, module, modules)
         yield from causes or (f"{module}: the plan did not show the option {edit}" for edit in option_edits(result)
                               if edit not in planned_edits)
 
-    def is_followed(self, host: str) -> bool:
-        """Return whether a host takes its Services from the follower, so that the controller's do not matter."""
-        return KUBE_PROXY in (self._pinned("followed", host) or {})
+    def pins_objects(self, host: str) -> bool:
+        """Return whether a host needs the planned objects. With the follower or without Services, its changes count."""
+        return KUBE_PROXY not in (self._pinned("followed", host) or {}) and not self._calico_hashes(host)
+
+    def may_have_other_losses(self, host: str, results: _Results, sent: _Results) -> bool:
+        """Return whether a host without Services makes the planned changes beside other objects or foreign rules.
+
+        ``sent``: the arguments of each module.
+        """
+        if not self._calico_hashes(host):
+            return False
+        snapshot, hashes = self._plan["snapshot"].get("sha256"), self._plan["hosts"][host]
+        if snapshot and any(arguments.get("cluster_sha256") not in (None, snapshot) for arguments in sent.values()):
+            return True
+        return any(result.get("plan_sha256") not in ("", hashes.get(name)) for name, result in results.items())
 
     def shown_losses(self, host: str) -> ShownLosses:
         """Return the losses that the plan has shown for a host."""
@@ -220,4 +250,4 @@ class EnforcedPlan:
         is_as_planned = all(result.get("plan_sha256") == hashes.get(name) for name, result in results.items())
         movable = (outlook or {}).get("before", {}).get(FLOATING_IPS, ())
         texts = first_of(self.shown_losses(host).unshown(node_traffic(results, outlook), is_as_planned, movable), "; ")
-        return texts and f"nodenet_strict: {self._name} did not show these lost connections: {texts}"
+        return texts and f"{self._name} did not show these lost connections: {texts}"

@@ -13,11 +13,11 @@ from typing import Any
 
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
-from ....module_utils.reconcile.result import OLDER_OBJECTS, OWN_SHA256
+from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
 from ....module_utils.system.system_change import SystemChange
 from ...common.report.system_lines import by_object
 from ...common.variables.protections import protects_less
-from ...common.variables.settings import Options, role_variables
+from ...common.variables.settings import KUBE_PROXY, Options, role_variables
 from ...common.variables.variable_table import VARIABLES, Pin
 from ..records.host_changes import Pins
 from .module_changes import fixed_options
@@ -43,6 +43,9 @@ def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: M
         # The rules of these modules change with each pod, so the changes of their options take the place of a hash.
         "followed": {module: option_edits(result) for module, result in results.items() if result.get("followed")},
         "older": {module: result[OLDER_OBJECTS] for module, result in results.items() if OLDER_OBJECTS in result},
+        # On a host without Services, these two hashes take the place of the cluster's.
+        "calico": {module: {"rules": result.get(DESIRED_SHA256, ""), "changes": result.get(OWN_SHA256, "")}
+                   for module, result in results.items() if module != KUBE_PROXY},
         # An outlook has not read the rules of a module without changes.
         "entries": {module: after[kind] for module, (kind, _title) in _ENTRIES.items()
                     if kind in after and results.get(module, {}).get("plan_sha256")}}

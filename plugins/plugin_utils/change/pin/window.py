@@ -97,8 +97,9 @@ class Window:
 
     def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]],
                      outlook: Mapping[str, Any] | None) -> str:
-        """Return the losses of a host that a strict window refuses. Those of floating IPs need the verdict."""
-        return self.plan.loss_problem(host, results, outlook) if self.is_strict and self.plan else ""
+        """Return the losses of a host that its plan did not show. Those of floating IPs need the verdict."""
+        problem = self.plan.loss_problem(host, results, outlook) if self.plan else ""
+        return f"nodenet_strict: {problem}" if problem and self.is_strict else problem
 
     def check_protections(self) -> None:
         """Raise ``ValueError`` if a strict window lacks something to change a node."""

@@ -87,7 +87,7 @@ def pin_problem(role: RoleSteps) -> str:
     if weaker := first_of(plan.weaker_settings(role.host, role.window.settings, hosts), ". "):
         return less_protection(weaker)
     # If the plan has no snapshot or the host has no node_cluster, only the hashes of the node's changes are compared.
-    if plan.has_snapshot and not plan.is_followed(role.host) and (cluster := _node_cluster(role)):
+    if plan.has_snapshot and plan.pins_objects(role.host) and (cluster := _node_cluster(role)):
         return plan.input_problem(cluster[1]._asdict())
     return ""
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
+from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
 from ..runtime.inner_action import load_action
@@ -32,6 +32,8 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     ``names``: the variables of those options that do not come from the usual one. ``preview``: the attribute of that
     name of the action plugin.
     """
+    if not _manages_services(variables):
+        arguments = {"max_service_loss_percent": 100, **arguments}
     options = snapshot_options(arguments, variables)
     options.variables.update(names or {})
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
@@ -47,6 +49,16 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     if blanks and "sha256" in snapshot:
         snapshot["blanks"] = [blank._asdict() for blank in blanks]
     return {**snapshot, "read_at": start} if arguments.get("api") is not None else snapshot
+
+
+def _manages_services(variables: Variables) -> bool:
+    """Return whether some host may get rules for Services. The tasks of a host report an invalid switch."""
+    try:
+        # To compute the variables of all hosts is slow.
+        return variables.is_on("node_kube_nat", True) or any(
+            of_host.is_on("node_kube_nat", True) for _host, of_host in variables_by_host(variables))
+    except (AnsibleError, ValueError):
+        return True
 
 
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],
