@@ -61,6 +61,11 @@ options:
     description: Path of the Python interpreter in the units. By default, they find one at each start.
     type: str
     default: ""
+  leave_to_owner:
+    description:
+      - Internal. If kube-proxy runs, delete the last-applied configuration of the Services.
+      - The collection's roles and playbooks set this option. Do not set it in a task.
+    type: bool
 extends_documentation_fragment:
   - metal.nodenet.agent
   - ansible.builtin.action_common_attributes

@@ -14,6 +14,7 @@ from typing import Any
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..option_table import option
+from ..reconcile.owner import SERVICE_MODULE
 from ..state_dir import FOLLOW
 from ..stored.format import StateError
 from ..system.changes import SystemChanges
@@ -21,6 +22,7 @@ from ..system.system_change import AGENT
 from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
 from ..system.units import SystemdUnits, service_manager
 from . import node_agent
+from .stored_services import forget_services
 
 #: The timer comes first: it could start its service again.
 _HEALING = (HEAL_TIMER, HEAL_SERVICE)
@@ -44,6 +46,8 @@ class PersistOptions(node_agent.AgentOptions):
     heal_interval: int = option("int", 30)
     timeout: int = option("int", 600)
     python: str = option("str", "")
+    #: The user leaves the Services to kube-proxy.
+    leave_to_owner: bool | None = option("bool")
 
 
 def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -> dict[str, Any]:
@@ -51,6 +55,7 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
     changes = SystemChanges(options.check_mode)
     has_units = options.units == "always" or (options.units == "auto" and service_manager() == "systemd")
     units = SystemdUnits(options.unit_dir, changes) if has_units else None
+    forgotten = _left_to_proxy(options, changes, warn)
     if options.state == "present":
         _install(options, units, changes, warn)
     elif options.state == "absent":
@@ -59,7 +64,7 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
         if units:
             units.remove([FOLLOW_SERVICE, *_HEALING, RESTORE])
     elif options.state == "forgotten":
-        _forget(options, units, changes, warn)
+        _forget(options, units, changes, warn, forgotten)
     elif options.state == "without_follow":
         SystemdUnits(options.unit_dir, changes).remove([FOLLOW_SERVICE])
         _remove_credentials(os.path.join(options.state_dir, FOLLOW), changes)
@@ -70,6 +75,12 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
         for name in units.installed([HEAL_TIMER, FOLLOW_SERVICE]):
             units.start(name)
     return changes.result(with_diff)
+
+
+def _left_to_proxy(options: PersistOptions, changes: SystemChanges, warn: Callable[[str], None]) -> list[str]:
+    """Return the modules whose last-applied configuration is deleted because kube-proxy has their rules."""
+    is_asked = options.leave_to_owner and options.state in ("present", "forgotten")
+    return [SERVICE_MODULE] if is_asked and forget_services(options.directory, changes, warn) else []
 
 
 def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callable[[str], None]) -> dict[str, Any]:
@@ -113,15 +124,18 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
 
 
 def _forget(options: PersistOptions, units: SystemdUnits | None, changes: SystemChanges,
-            warn: Callable[[str], None]) -> None:
-    """Delete last-applied configurations. The units stay as long as the node has one, and the agent for a rollback."""
+            warn: Callable[[str], None], forgotten: Sequence[str]) -> None:
+    """Delete last-applied configurations. The units stay as long as the node has one, and the agent for a rollback.
+
+    ``forgotten``: the modules whose configuration this run has deleted before. In check mode, the node still has it.
+    """
     result = _change_agent(options, changes, warn)
     if not options.modules or not result:
         return
-    if result["remaining"]:
+    if remaining := [module for module in result["remaining"] if module not in forgotten]:
         reason = result["kept_because"] or "this run does not manage these modules, or stores their configuration"
         changes.notes.append("node_persistence is false, but the node keeps the last-applied configurations of "
-                             f"{', '.join(result['remaining'])} and the units that restore them, because {reason}.")
+                             f"{', '.join(remaining)} and the units that restore them, because {reason}.")
     elif units and result["installed"]:
         units.remove([*_HEALING, RESTORE])
 

@@ -11,15 +11,15 @@ from typing import Any, NamedTuple
 #: The key under which the result of a step lists them.
 SYSTEM_CHANGES = "nodenet_system_changes"
 #: The kinds, in the order of a review.
-PACKAGE, KERNEL_MODULE, SYSCTL, FILE, UNIT, AGENT = KINDS = (
-    "package", "kernel module", "sysctl", "file", "unit", "node agent")
+PACKAGE, KERNEL_MODULE, SYSCTL, FILE, UNIT, AGENT, STORED_SERVICES = KINDS = (
+    "package", "kernel module", "sysctl", "file", "unit", "node agent", "stored Services")
 
 
 class SystemChange(NamedTuple):
     """One thing that happens to one object."""
 
     kind: str
-    #: Empty for the agent, and for packages that are unknown.
+    #: Empty for the agent and the stored Services, and for packages that are unknown.
     name: str
     #: Both values of a sysctl, or a word such as ``installed``.
     detail: str

@@ -18,6 +18,7 @@ argument_specs:
       node_kube_nat: &node_kube_nat
         description:
           - Run the role C(kube_nat). Its variables C(kube_nat_*) apply.
+          - With V(false), a node on which kube-proxy runs forgets the Services that an earlier run has stored.
         type: bool
         default: true
       node_calico_nat: &node_calico_nat

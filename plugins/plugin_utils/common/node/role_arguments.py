@@ -49,6 +49,7 @@ def persist_arguments(given: Mapping[str, Any], variables: Variables, of_node: b
         arguments = checked_arguments(given, PersistOptions.argument_spec(), "persistence_")
         if of_node:
             arguments["modules"] = unstored_modules(variables)
+            arguments["leave_to_owner"] = not variables.is_on("node_kube_nat", True)
     except ValueError as error:
         raise AnsibleActionFail(str(error)) from None
     # The role node passes node_state_dir. As for its modules, only an extra variable has precedence over that.
