@@ -32,6 +32,7 @@ from ....module_utils.reconcile.result import (
     SUMMARY,
     RunResult,
 )
+from ....module_utils.reconcile.writer_change import WRITER_CHANGE
 from ....module_utils.system.system_change import SystemChange
 from ....module_utils.trace.compare.traffic import subject_of
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
@@ -97,6 +98,8 @@ class ModuleResult:
     left_nodes: Mapping[str, bool] = field(default_factory=dict)
     #: The running programs that manage the same rules, by the warning about them.
     running_programs: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    #: The value of a ``WriterChange``, for the whole host. Only the first module of a role has it.
+    writer_change: str = ""
 
     @property
     def has_equal_rules(self) -> bool:
@@ -242,7 +245,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
         removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
-        cut_bridges=result.get(CUT_BRIDGES, {}),
+        cut_bridges=result.get(CUT_BRIDGES, {}), writer_change=result.get(WRITER_CHANGE, ""),
         is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 
