@@ -37,6 +37,7 @@ from .missing_input import has_no_input, may_lack_input, result_without_input
 from .module_exit import LACKS_INPUT, STOPS_ROLE, WARNINGS, WRONG_CLUSTER, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
+from .service_writer import note_writer_change
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
@@ -140,6 +141,7 @@ class _StepsRun:
         if len(edits) > 1 or (is_needed_without_edits and not edits):
             outlook = self._outlook(changing, request)
         self._complete(outlook)
+        note_writer_change(steps, self.results, self._open_results)
         if len(edits) == 1 and request.get("is_summarised"):
             return self._outlook_of_one(changing[0], request)
         return outlook

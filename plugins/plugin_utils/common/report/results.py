@@ -33,6 +33,7 @@ from ....module_utils.reconcile.result import (
     SAME_OBJECTS,
     SUMMARY,
 )
+from ....module_utils.reconcile.writer_change import WRITER_CHANGE
 from ..files import write_private
 
 #: The first word of the message about a failed connection.
@@ -95,7 +96,8 @@ def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
-               LOCKOUTS, CUT_BRIDGES, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, LACKS_INPUT)
+               LOCKOUTS, CUT_BRIDGES, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, LACKS_INPUT,
+               WRITER_CHANGE)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}

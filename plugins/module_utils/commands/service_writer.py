@@ -1,0 +1,87 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds out whether the steps of a look change who writes the rules of Services.
+
+The run's side is its steps: it has the module ``kube_nat_chains``, or tells ``persist_rules`` to leave the Services
+to kube-proxy. A run that merely lacks that module, because of tags or with the role ``calico_nat``, changes no writer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ..agent.earlier_runs import read_option_records
+from ..agent.last_applied import MODULE_ORDER
+from ..agent.last_input import recorded_params
+from ..node_state.from_kernel import KernelState
+from ..reconcile.owner import SERVICE_MODULE, is_followed_node, running_owners
+from ..reconcile.run import run_plan
+from ..reconcile.writer_change import WRITER_CHANGE, WriterChange
+from ..state_dir import APPLIED, PENDING, StateDir
+from .module_exit import outcome_of
+from .run_module import OpenResult, validated_run
+
+
+def note_writer_change(steps: Sequence[Mapping[str, Any]], results: Mapping[str, dict[str, Any]],
+                       open_results: Mapping[str, OpenResult]) -> None:
+    """Add the change to the result of the first module. ``open_results``: those of the modules with other rules."""
+    first = next((step for step in steps if step["module"] in MODULE_ORDER), None)
+    if first is None or first["name"] not in results or results[first["name"]].get("failed"):
+        return
+    leaves = any(step["module"] == "persist_rules" and step["options"].get("leave_to_owner") for step in steps)
+    if first["module"] != SERVICE_MODULE and not leaves:
+        return
+    params = validated_run(first["module"], first["options"])[1]
+    if params["state"] != "present":
+        return
+
+    def find() -> dict[str, Any]:
+        state_dir = StateDir(params["state_dir"])
+        if first["module"] == SERVICE_MODULE:
+            return {WRITER_CHANGE: _taken(state_dir, open_results.get(SERVICE_MODULE))}
+        return {WRITER_CHANGE: _left(state_dir)}
+
+    if change := outcome_of(find, params)[0].get(WRITER_CHANGE):
+        results[first["name"]][WRITER_CHANGE] = change.value
+
+
+def _taken(state_dir: StateDir, differing: OpenResult | None) -> WriterChange | None:
+    """For a run that writes the Services. ``differing``: None if the node already has their rules."""
+    if _is_stored(state_dir, SERVICE_MODULE):
+        return None
+    if _proxy_runs():
+        return WriterChange.FROM_RUNNING_PROXY
+    if _has_run_since_boot():
+        return None
+    if differing is None or any(_is_stored(state_dir, module) for module in MODULE_ORDER):
+        return WriterChange.FROM_ABSENT_PROXY
+    from ..trace.compare.frontends import has_proxy_rules
+
+    changes = run_plan(differing.result.plans, differing.context).rules_changes()
+    return WriterChange.FROM_ABSENT_PROXY if any(has_proxy_rules(change.before) for change in changes) else None
+
+
+def _left(state_dir: StateDir) -> WriterChange | None:
+    """For a run with ``node_kube_nat: false``."""
+    is_stored = _is_stored(state_dir, SERVICE_MODULE)
+    if not (is_stored or recorded_params(SERVICE_MODULE)):
+        return None
+    if _proxy_runs():
+        return WriterChange.TO_RUNNING_PROXY if is_stored else None
+    # The follower goes on writing the stored Services.
+    return None if is_stored and is_followed_node(state_dir) else WriterChange.TO_ABSENT_PROXY
+
+
+def _is_stored(state_dir: StateDir, module: str) -> bool:
+    return any(state_dir.exists(folder, f"{module}.json") for folder in (APPLIED, PENDING))
+
+
+def _has_run_since_boot() -> bool:
+    """A rollback removes the parameters of the last run, but restores the records of its options."""
+    return bool(recorded_params(SERVICE_MODULE)) or any(read_option_records(SERVICE_MODULE).values())
+
+
+def _proxy_runs() -> bool:
+    return bool(running_owners(KernelState(read_only=True), has_services=True))
