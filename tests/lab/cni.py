@@ -56,8 +56,9 @@ class LabCni:
         for name in list(self._cnis[number].pods):
             self._cnis[number].recreate_pod(name)
 
-    def add_pod(self, name: str, number: int, last_byte: int, host_ports: Mapping[int, int] | None = None) -> str:
-        """Create a pod with a process and a Pod in the namespace default, and return its address.
+    def add_pod(self, name: str, number: int, last_byte: int, host_ports: Mapping[int, int] | None = None,
+                namespace: str = "default") -> str:
+        """Create a pod with a process and a Pod, and return its address.
 
         It is then a host of the lab under this name. ``host_ports`` has the pod's port by host port, for TCP and UDP.
         """
@@ -69,8 +70,8 @@ class LabCni:
         cleanup.callback(cni.remove_pod, name)
         lab.nodes[f"node{number}"].add_pod(network)
         cleanup.callback(_end_processes, network.name)
-        lab.run_pod("default", name, address, host_ports)
-        cleanup.callback(lab.kubectl, "delete", "pod", name, "--force", "--ignore-not-found")
+        lab.run_pod(namespace, name, address, host_ports)
+        cleanup.callback(lab.kubectl, "-n", namespace, "delete", "pod", name, "--force", "--ignore-not-found")
         return address
 
     def remove_pod(self, name: str) -> None:

@@ -121,6 +121,7 @@ def test_ci_runs_the_same_commands_however_late_it_is(tmp_path, minute) -> None:
     assert (done.returncode, set(calls)) == (0, _listed())
     for name in ("kube_nat", "calico_masq", "floating_ip", "service_loop_block"):
         assert f"molecule STEPS=converge,idempotence,verify SCENARIO={name}" in calls
+    assert "lab TESTS=tests/lab/test_month.py" in calls
 
 
 def test_the_tests_that_ci_names_exist() -> None:

@@ -1,0 +1,130 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Faults that certainly break a connection. Each is a context manager that plants one, and repairs it at the end."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import NamedTuple
+
+from lab.month.connections import Connection, to_app, to_floating_ip, to_host_port, to_web
+from lab.month.workloads import FLOATING_IP, HOST_PORT, SMTP, Workloads, other
+from lab.network import node_address, server_address
+from lab.readme_site import ReadmeSite
+
+
+class Outage(NamedTuple):
+    """What a fault breaks, and what the audit must say about it."""
+
+    #: The node with the fault.
+    number: int
+    connection: Connection
+    #: A finding about that node must fail the audit, have one of these codes, and contain the text.
+    codes: tuple[str, ...]
+    text: str = ""
+
+
+@contextmanager
+def _changed(site: ReadmeSite, host: str, command: str, undo: str) -> Iterator[None]:
+    site.exec(host, "sh", "-ec", command)
+    yield
+    site.exec(host, "sh", "-ec", undo)
+
+
+@contextmanager
+def proxy_down(site: ReadmeSite, pods: Workloads, number: int) -> Iterator[Outage]:
+    """kube-proxy has ended, and all endpoints of a Service have moved since."""
+    site.proxies[f"node{number}"].stop()
+    for _pod in tuple(pods.app):
+        pods.replace_app_pod(other(number))
+    pods.end_terminating()
+    yield Outage(number, to_app(pods, number), ("stale", "not-delivered"), "default/app")
+    site.proxies[f"node{number}"].start()
+
+
+@contextmanager
+def service_flushed(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """The chain of a Service is empty. kube-proxy runs, but only writes the Services that change."""
+    rules = site.rules(f"node{number}")
+    [chain] = re.findall(rf"-A KUBE-SERVICES .*default/web{other(number)}:.* -j (KUBE-SVC-\w+)", rules)
+    site.on_console(f"node{number}", f"iptables -w -t nat -F {chain}")
+    yield Outage(number, to_web(number, other(number)), ("missing", "changed", "not-delivered"),
+                 f"default/web{other(number)}")
+    site.proxies[f"node{number}"].start()
+
+
+@contextmanager
+def host_port_flushed(site: ReadmeSite, pods: Workloads, number: int) -> Iterator[Outage]:
+    """The rules of the plugin portmap are gone."""
+    site.on_console(f"node{number}", "iptables -w -t nat -F CNI-HOSTPORT-DNAT")
+    yield Outage(number, to_host_port(number), ("host-port-missing",), str(HOST_PORT))
+    pods.start_ingress(number)
+    pods.replace_job(number, has_host_port=False)
+
+
+@contextmanager
+def floating_ip_dropped(site: ReadmeSite, pods: Workloads, _number: int) -> Iterator[Outage]:
+    """A firewall drops the packets to the floating IP."""
+    number, rule = pods.node_of(SMTP), f"PREROUTING -t raw -w -d {FLOATING_IP} -j DROP"
+    with _changed(site, f"node{number}", f"iptables -I {rule}", f"iptables -D {rule}"):
+        yield Outage(number, to_floating_ip(FLOATING_IP), ("floating-ip-unreachable",), FLOATING_IP)
+
+
+@contextmanager
+def floating_ip_taken(site: ReadmeSite, pods: Workloads, _number: int) -> Iterator[Outage]:
+    """The node without the pod holds the floating IP and attracts its packets, as after a failover of keepalived."""
+    number = other(pods.node_of(SMTP))
+    address, route = f"{FLOATING_IP}/32 dev eth0", f"{FLOATING_IP}/32 via {node_address(number)}"
+    with (_changed(site, f"node{number}", f"ip address add {address}", f"ip address delete {address}"),
+          _changed(site, "client", f"ip route add {route}", f"ip route delete {route}")):
+        yield Outage(number, to_floating_ip(FLOATING_IP), ("floating-ip-taken",), FLOATING_IP)
+
+
+@contextmanager
+def floating_ip_dead(_site: ReadmeSite, pods: Workloads, _number: int) -> Iterator[Outage]:
+    """The pod of the floating IP has got another address since the run. The next run is the repair."""
+    number = pods.node_of(SMTP)
+    pods.start_smtp(number)
+    yield Outage(number, to_floating_ip(FLOATING_IP), ("floating-ip-dead", "not-delivered"), FLOATING_IP)
+
+
+@contextmanager
+def forwarding_off(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """The node forwards nothing."""
+    with _changed(site, f"node{number}", "sysctl net.ipv4.ip_forward=0", "sysctl net.ipv4.ip_forward=1"):
+        yield Outage(number, to_web(number, other(number)), ("forwarding-off",))
+
+
+@contextmanager
+def bridge_unfiltered(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """Replies between the pods of a node bypass netfilter."""
+    sysctl = "sysctl net.bridge.bridge-nf-call-iptables"
+    with _changed(site, f"node{number}", f"{sysctl}=0", f"{sysctl}=1"):
+        yield Outage(number, to_web(number, number), ("bridge-netfilter-off",))
+
+
+@contextmanager
+def endpoint_dropped(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """A table of nftables drops the forwarded packets to an endpoint."""
+    table = ("table inet firewall { chain forward { type filter hook forward priority 10; "
+             f"ip daddr {server_address(other(number))} drop; }}; }}")
+    with _changed(site, f"node{number}", f"nft '{table}'", "nft delete table inet firewall"):
+        yield Outage(number, to_web(number, other(number)), ("blocked",), "firewall")
+
+
+@contextmanager
+def route_discards(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """The route to the pods of the other node discards their packets."""
+    network = f"10.244.{other(number)}.0/24"
+    with _changed(site, f"node{number}", f"ip route replace blackhole {network}",
+                  f"ip route replace {network} via {node_address(other(number))}"):
+        yield Outage(number, to_web(number, other(number)), ("no-route", "no-peer-route"), network)
+
+
+OUTAGES: dict[str, Callable[[ReadmeSite, Workloads, int], AbstractContextManager[Outage]]] = {
+    plant.__name__: plant for plant in (
+        proxy_down, service_flushed, host_port_flushed, floating_ip_dropped, floating_ip_taken, floating_ip_dead,
+        forwarding_off, bridge_unfiltered, endpoint_dropped, route_discards)}

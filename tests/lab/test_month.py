@@ -1,0 +1,26 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Seeded nights beside a real kube-proxy: see docs/develop/month.md."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+from lab.month.month import Month
+from lab.month.schedule import draw_nights
+from lab.readme_site import ReadmeSite
+
+_SEED = int(os.environ.get("NODENET_SEED") or 1)
+_NIGHTS = int(os.environ.get("NODENET_NIGHTS") or 3)
+_OUTAGES = int(os.environ.get("NODENET_OUTAGES") or _NIGHTS // 3)
+
+
+@pytest.mark.timeout(900 + 300 * _NIGHTS)
+def test_each_failed_audit_and_each_change_has_a_cause(site: ReadmeSite) -> None:
+    month = Month(site)
+    for night in draw_nights(_SEED, _NIGHTS, _OUTAGES):
+        month.live(night)
+    print(*(f"{count:4} {name}" for name, count in sorted(month.counts.items())), sep="\n")
+    assert not month.faults, f"seed {_SEED}, logs in {site.ctl.folder}:\n" + "\n".join(month.faults)
