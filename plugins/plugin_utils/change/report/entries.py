@@ -30,7 +30,8 @@ class EntryKind(TextEnum):
     SERVICE = "Service"
     #: Any other object.
     OBJECT = "object"
-    #: The remaining kinds are no edits.
+    #: The remaining kinds are no edits. This one stands before all others: who writes the rules of Services.
+    WRITER = "writer of Services"
     BROKEN = "broken expectation"
     UNMET = "unmet expectation"
     UNCHECKED = "unknown expectation"
@@ -48,10 +49,10 @@ class EntryKind(TextEnum):
 
 _SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", EntryKind.BROKEN: "!",
           EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?", EntryKind.HOST: CHANGED, EntryKind.EFFECTIVE: CHANGED,
-          EntryKind.INEFFECTIVE: "!", EntryKind.UNTRACED: "?"}
-_NO_EDITS = {EntryKind.EFFECTIVE: "pools that take effect", EntryKind.DRIFT: "drift",
-             EntryKind.HOST: "changes of the host", EntryKind.INEFFECTIVE: "entries without effect",
-             EntryKind.UNKNOWN: "unknown effects or causes"}
+          EntryKind.INEFFECTIVE: "!", EntryKind.UNTRACED: "?", EntryKind.WRITER: "!"}
+_NO_EDITS = {EntryKind.WRITER: "another writer of Services", EntryKind.EFFECTIVE: "pools that take effect",
+             EntryKind.DRIFT: "drift", EntryKind.HOST: "changes of the host",
+             EntryKind.INEFFECTIVE: "entries without effect", EntryKind.UNKNOWN: "unknown effects or causes"}
 OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
 OF_MISSING_EFFECTS = (EntryKind.INEFFECTIVE, EntryKind.UNTRACED)
 

@@ -44,6 +44,7 @@ from .node_entries import FleetNodes
 from .refusal import unused_warnings
 from .summary import summarize
 from .system_entries import system_entries
+from .writer_entries import writer_entries
 
 
 @dataclass
@@ -166,6 +167,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
                       *redundant_pool_notes(evidence)]
     _add_choice(fleet)
     _add_expectations(fleet, has_all_hosts)
+    fleet.entries[:0] = writer_entries({host: group.modules for host, group in alone.items()}, bool(fleet.containers))
     return fleet
 
 

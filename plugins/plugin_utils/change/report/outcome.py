@@ -21,7 +21,7 @@ from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
 from ...common.report.values import first_of
 from ..judge.verdict import Harm, Risk
-from .entries import OF_MISSING_EFFECTS
+from .entries import OF_MISSING_EFFECTS, EntryKind
 from .fleet import Fleet
 from .refusal import harm_texts, refusal, refusal_texts, with_advice
 
@@ -58,9 +58,7 @@ def _refused(fleet: Fleet, is_preview: bool) -> list[Harm]:
 def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False) -> Iterator[Case]:
     """Yield the cases of a plan. A change is what a plan is for, so it passes unless ``fail_on`` has it."""
     refused = {host for harm in _refused(fleet, is_preview) for host in harm.hosts}
-    lines = [(f"{entry.label.replace('Loss', 'LOSS')}: {'. Warning: '.join([text, *entry.warnings])}", set(entry.hosts))
-             for entry in fleet.entries if entry.is_loss for text in entry.texts]
-    lines += _effect_lines(fleet)
+    lines = [*_first_lines(fleet), *_effect_lines(fleet)]
     gaps: dict[str, list[str]] = {}
     for harm in fleet.verdict.refused:
         if harm.risk != Risk.LOSS:
@@ -77,6 +75,17 @@ def plan_cases(fleet: Fleet, fail_on: Collection[str], is_preview: bool = False)
                 yield _accepted_case(host, group.changed, texts, reasons, fail_on)
     yield from (expectation.case() for expectation in fleet.expectations)
     yield from error_cases(fleet.failed)
+
+
+def _first_lines(fleet: Fleet) -> Iterator[tuple[str, set[str]]]:
+    """Yield the lines about another writer of Services and about losses, each with its hosts."""
+    for entry in fleet.entries:
+        if entry.kind == EntryKind.WRITER:
+            yield entry.text, set(entry.hosts)
+        elif entry.is_loss:
+            label = entry.label.replace("Loss", "LOSS")
+            for text in entry.texts:
+                yield f"{label}: {'. Warning: '.join([text, *entry.warnings])}", set(entry.hosts)
 
 
 def _effect_lines(fleet: Fleet) -> list[tuple[str, set[str]]]:
