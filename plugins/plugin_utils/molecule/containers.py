@@ -111,16 +111,19 @@ class Containers:
             self._head.run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
                             write_json(self._head.work / "network.json", network)])
 
-    def write_proxy_rules(self, plan: Plan, action: str) -> None:
-        """Do what kube-proxy does on the hosts that keep it. ``action``: see ``files/kube_proxy.py``."""
+    def write_proxy_rules(self, stand_ins: Mapping[str, Mapping[str, Any]], action: str) -> None:
+        """Do what kube-proxy does on the Nodes that keep it, each with its options.
+
+        ``action``: see ``files/kube_proxy.py``.
+        """
         head = self._head
-        for node in plan.with_stand_in:
+        for node, options in stand_ins.items():
             export = reduce_files(head.settings.cluster, C.DEFAULT_LOCAL_TMP, Display().vv)
-            container = self.name_of(node.name)
+            container = self.name_of(node)
             head.run(["podman", "cp", export.path, f"{container}:{_EXPORT}"])
             head.run(["podman", "exec", f"--env=PYTHONPATH={_CODE.parent}", container,
-                      *stand_in_command(node, _EXPORT, action)],
-                     f"{node.host} has node_kube_nat: false, so its container needs kube-proxy's rules. They cannot be "
+                      *stand_in_command(options, _EXPORT, action)],
+                     f"{node} has node_kube_nat: false, so its container needs kube-proxy's rules. They cannot be "
                      "written with the export and the variables kube_nat_*")
 
     def destroy(self) -> bool:

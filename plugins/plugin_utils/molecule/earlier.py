@@ -9,13 +9,14 @@ import hashlib
 import json
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ...module_utils.netfilter.rules.addresses import family_of
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks
 from .export import Export, Item, value
+from .kept_proxy import stand_in_options
 from .nodes import Node
 from .variables import TRAITS
 
@@ -43,6 +44,8 @@ class EarlierNode(NamedTuple):
     refused: Sequence[str] = ()
     #: The hash of each Service of ``Export.health_checked`` that has a ready endpoint on it.
     balanced: Mapping[str, str] = {}
+    #: The options of kube-proxy's rules if it has ``node_kube_nat: false``; otherwise None.
+    kept_proxy: Mapping[str, Any] | None = None
 
     @classmethod
     def of(cls, export: Export, node: Node) -> EarlierNode:
@@ -57,7 +60,8 @@ class EarlierNode(NamedTuple):
         named = {pod: export.names_by_pod.get(pod, [""]) for pod in (*floating_ips.values(), *pods[:_MOST_PODS])}
         return cls(node.host, node.gets_rules, hashes, floating_ips, named,
                    calico.nat_address(), parts_of(EXPECT, node.variables),
-                   [entry.text for entry in node.expectations], node.refused, balanced)
+                   [entry.text for entry in node.expectations], node.refused, balanced,
+                   None if node.switch("node_kube_nat", True) else stand_in_options(node))
 
     def lasting_pods(self, export: Export) -> list[str]:
         """Return those of its pods of which a later export does not say whether they still run.
@@ -125,6 +129,22 @@ def weaker_checks(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earl
         for effect in (effect for effect in old.refused if effect not in new.refused):
             hosts[f"no longer refuses {effect}"].append(new.host)
     return (f"The change {text} on {compact_hosts(names)}" for text, names in hosts.items())
+
+
+def writer_changes(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> Iterator[str]:
+    """Yield a sentence for the hosts whose Services the change takes from kube-proxy, and one for the opposite."""
+    taken, left = [], []
+    for old, new in ((earlier[name], node) for name, node in present.items() if name in earlier):
+        if old.kept_proxy and not new.kept_proxy and new.gets_rules:
+            taken.append(new.host)
+        elif new.kept_proxy and not old.kept_proxy and old.gets_rules:
+            left.append(new.host)
+    if taken:
+        yield (f"The collection will write the Services on {compact_hosts(taken)} instead of kube-proxy, because "
+               "node_kube_nat is no longer false. If kube-proxy is to keep them, set it again")
+    if left:
+        yield (f"The collection leaves the Services on {compact_hosts(left)} to kube-proxy, because node_kube_nat is "
+               "now false. Unless kube-proxy runs there, nothing updates their rules")
 
 
 def unseen_moves(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode],

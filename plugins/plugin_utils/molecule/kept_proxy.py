@@ -9,7 +9,7 @@ Without them no Service works in the container, and nothing shows that a rule of
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ...module_utils.commands.arguments import ARGUMENTS
@@ -25,11 +25,15 @@ _OF_PROXY = ("mode", "layout", "detect_local", "masquerade_all", "masquerade_bit
              "localhost_nodeports", "feature_gates")
 
 
+def has_services(export: Export) -> bool:
+    """Return whether an export has the objects for such rules."""
+    return bool(export.kinds["Service"] and export.kinds["EndpointSlice"])
+
+
 def nodes_with_stand_in(export: Export, nodes: Sequence[Node]) -> list[Node]:
     """Return those of the hosts with a container that get such rules."""
-    has_services = bool(export.kinds["Service"] and export.kinds["EndpointSlice"])
     # If no host gets rules from its variables, the scenario would only test its own.
-    if not has_services or not any(node.gets_rules for node in nodes):
+    if not has_services(export) or not any(node.gets_rules for node in nodes):
         return []
     return [node for node in nodes if not node.switch("node_kube_nat", True)]
 
@@ -42,12 +46,12 @@ def stand_in_options(node: Node) -> dict[str, Any]:
             "backend": variables.get("calico_nat_backend") or variables.get("node_backend")}
 
 
-def stand_in_command(node: Node, cluster: str, action: str) -> list[str]:
-    """Return the command that writes the rules. ``cluster``: the export in the container.
+def stand_in_command(options: Mapping[str, Any], cluster: str, action: str) -> list[str]:
+    """Return the command that writes the rules. ``options``: see :func:`stand_in_options`.
 
-    ``action``: see ``files/kube_proxy.py``.
+    ``cluster``: the export in the container. ``action``: see ``files/kube_proxy.py``.
     """
-    given = given_options(ARGUMENTS[KUBE_PROXY]["argument_spec"], stand_in_options(node))
+    given = given_options(ARGUMENTS[KUBE_PROXY]["argument_spec"], options)
     _definition, params = validated_run(KUBE_PROXY, given)
     script = (CONTAINER_FILES / "files/kube_proxy.py").read_text(encoding="utf-8")
     return ["python3", "-c", script, action, json.dumps({**params, "cluster": cluster, "remote_src": True})]

@@ -21,10 +21,10 @@ from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks, add_lacking_mappings
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
-from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks
+from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks, writer_changes
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
-from .kept_proxy import nodes_with_stand_in
+from .kept_proxy import has_services, nodes_with_stand_in, stand_in_options
 from .network import GATEWAY, Network, with_pods
 from .nodes import Node, find_nodes, machine_warnings
 from .services import ServiceChecks, choose_services
@@ -58,6 +58,15 @@ class Plan:
     with_stand_in: Sequence[Node]
     #: See ``machine_warnings``.
     warnings: Sequence[str]
+    #: Like ``stand_ins``, while the rules of the base are written.
+    earlier_stand_ins: Mapping[str, Mapping[str, Any]]
+    #: See ``writer_changes``.
+    writer_changes: Sequence[str]
+
+    @property
+    def stand_ins(self) -> dict[str, dict[str, Any]]:
+        """The options of kube-proxy's rules, by the name of each Node in ``with_stand_in``."""
+        return {node.name: stand_in_options(node) for node in self.with_stand_in}
 
     @property
     def nodes(self) -> list[Node]:
@@ -101,7 +110,25 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     weaker = [*map("Warning: {}".format, warnings), *weaker_checks(earlier, present)]
     return Plan(choice, descriptions, earlier_descriptions, checks, network.places,
                 unseen_moves(earlier, present, names), left_by_pods(export, earlier, present), weaker,
-                _refuses_losses(expected.values()), with_stand_in, warnings)
+                _refuses_losses(expected.values()), with_stand_in, warnings,
+                _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
+                list(writer_changes(earlier, present)))
+
+
+def _earlier_stand_ins(export: Export, nodes: Sequence[Node], with_stand_in: Sequence[Node],
+                       earlier: Mapping[str, EarlierNode]) -> dict[str, Mapping[str, Any]]:
+    """Return the options for the Nodes that keep kube-proxy in the base, and for new ones that keep it.
+
+    Where it stays, its rules follow the present variables, because the change does not write them.
+    """
+    options: dict[str, Mapping[str, Any]] = {node.name: stand_in_options(node) for node in with_stand_in}
+    for node in nodes:
+        old = earlier.get(node.name)
+        if old and not old.kept_proxy:
+            options.pop(node.name, None)
+        elif old and old.kept_proxy and has_services(export):
+            options.setdefault(node.name, old.kept_proxy)
+    return options
 
 
 def _describe(export: Export, network: Network, names: Sequence[str], earlier: Mapping[str, EarlierNode],

@@ -61,7 +61,7 @@ class ChangeReview:
     def leave_out(self, reason: str) -> Case:
         """Save why there is no review. That fails if the variables refuse losses."""
         text = f"This change has no review, so it may have losses. {reason}"
-        self._files.save(ScenarioResult(text, self._differences()))
+        self._save(text, self._differences())
         if (self._plan.refuses_losses and not self._accepted.covering([_NO_REVIEW])
                 and not self._base.is_before_first_use()):
             raise ReviewRefused(Failure(f"{text}. The variables refuse {LOSSES}, so it fails",
@@ -90,7 +90,7 @@ class ChangeReview:
         self._head.show("\n".join(output))
         # No name accepts a playbook that fails, so that comes before any refusal.
         if failure and not _is_refusal(path and read_json(path)):
-            self._files.save(ScenarioResult("The review is incomplete", self._differences(), *_formats_of(path)))
+            self._save("The review is incomplete", self._differences(), path)
             raise failure
         if not path:
             return self.leave_out("In check mode, no role of metal.nodenet has saved one. The log has the diff")
@@ -109,11 +109,16 @@ class ChangeReview:
                          f"{join_first(other_tasks, 10)}")
         verdict = _REFUSES if refused else _verdict_of(saved)
         headline = f"{verdict}. Without effect: {join_first(list(warnings), 3)}" if warnings else verdict
-        self._files.save(ScenarioResult(headline, notes, *_formats_of(path)))
+        self._save(headline, notes, path)
         self._head.show(f"Review of the change: {self._files.path.with_suffix('.html')}")
         if refused or _is_refusal(saved):
             raise ReviewRefused(self._refusal(verdict, saved["verdict"], refused))
         return Case(_CASE, "", "", [text for texts in warnings.values() for text in texts])
+
+    def _save(self, verdict: str, notes: Sequence[str], path: Path | None = None) -> None:
+        """``path``: the role's review."""
+        markdown, page = _formats_of(path) or ("", "")
+        self._files.save(ScenarioResult(verdict, notes, markdown, page, writer_changes=self._plan.writer_changes))
 
     def _refusal(self, verdict: str, data: Mapping[str, Any], left: Sequence[str]) -> Failure:
         """``data``: the verdict in the role's review. ``left``: the hosts that the playbook leaves unaccepted."""

@@ -40,6 +40,8 @@ class ScenarioResult(NamedTuple):
     #: The first step that has failed, and the fields of its ``Failure``.
     failed_step: str = ""
     failure: Sequence[Any] = ("",)
+    #: Who will write the Services, if that changes. This stands directly below the title.
+    writer_changes: Sequence[str] = ()
 
     @property
     def title(self) -> str:
@@ -88,13 +90,17 @@ class ReviewFiles:
         """Write both files."""
         write_json(self._state, result._asdict())
         (cause, *advice), details = result.cause, list(map(printable, Failure(*result.failure).details[:_MOST_LINES]))
-        _write(self.path, [f"# {result.title}", "", f"**{as_text(cause)}**", "",
+        writers = _sentences(result.writer_changes)
+        _write(self.path, [f"# {result.title}", "", *(f"> **Warning:** {as_text(text)}.\n" for text in writers),
+                           f"**{as_text(cause)}**", "",
                            *(f"{as_text(text)}\n" for text in advice),
                            *(code_block("text", details) if details else ()),
                            *bullets(result.remarks), "", result.markdown])
         before, header, after = (result.page or _EMPTY_PAGE).partition("<header>")
         _write(self.path.with_suffix(".html"), [
-            before + header, f"<h1>{result.title}</h1>", f"<p><strong>{html.escape(cause)}</strong></p>",
+            before + header, f"<h1>{result.title}</h1>",
+            *(f'<p class="card alarm"><strong>Warning:</strong> {html.escape(text)}.</p>' for text in writers),
+            f"<p><strong>{html.escape(cause)}</strong></p>",
             *(f"<p>{html.escape(text)}</p>" for text in advice),
             *([f"<pre>{html.escape(chr(10).join(details))}</pre>"] if details else ()),
             *(f"<p>{html.escape(text)}</p>" for text in result.remarks), after])

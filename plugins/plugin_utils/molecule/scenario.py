@@ -131,9 +131,10 @@ class Scenario:
     def _write(self, checkout: Checkout, hosts: Mapping[str, str], lists: Sequence[str]) -> str:
         """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""
         containers, settings = self._containers, checkout.settings
+        stand_ins = self._plan.stand_ins if checkout is self._head else self._plan.earlier_stand_ins
         containers.note("an unfinished playbook")
         if not self._is_repetition:
-            containers.write_proxy_rules(self._plan, "write")
+            containers.write_proxy_rules(stand_ins, "write")
         names = {host: containers.name_of(node) for host, node in hosts.items()}
         command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
         # A review within the playbook must offer no pin.
@@ -142,7 +143,7 @@ class Scenario:
         if settings.playbook and not self._is_repetition:
             self._refuse_flush(hosts, output)
         if settings.playbook:
-            containers.write_proxy_rules(self._plan, "restore")
+            containers.write_proxy_rules(stand_ins, "restore")
         return output
 
     def _refuse_flush(self, hosts: Mapping[str, str], output: str) -> None:
@@ -229,7 +230,8 @@ class Scenario:
         shutil.rmtree(self._work / "base", ignore_errors=True)
         changed, result = self._containers.destroy(), self._files.take()
         if result and self._revision:
-            self._show("\n".join([result.title, *result.cause, *result.remarks, f"See {self._files.path}"]))
+            self._show("\n".join([result.title, *result.writer_changes, *result.cause, *result.remarks,
+                                  f"See {self._files.path}"]))
         return changed
 
     @cached_property

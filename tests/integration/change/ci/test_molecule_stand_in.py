@@ -26,8 +26,8 @@ def stand_in(nft_node, tmp_path):
     def run(action, items=ITEMS, **variables):
         (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": items}))
         export = reduce_files([str(tmp_path / "cluster.json")], str(tmp_path), print)
-        (node,) = make_plan(items, {"node1": {**VARIABLES, **variables}}, Settings()).with_stand_in
-        _python, *arguments = stand_in_command(node, export.path, action)
+        (options,) = make_plan(items, {"node1": {**VARIABLES, **variables}}, Settings()).stand_ins.values()
+        _python, *arguments = stand_in_command(options, export.path, action)
         nft_node.exec("env", f"PYTHONPATH={tmp_path}", sys.executable, *arguments)
 
     return run

@@ -47,6 +47,22 @@ def test_a_changed_host_gets_a_container_first(before, after, hosts):
     assert set(plan.hosts.same_as.values()) <= {"node1"}
 
 
+@pytest.mark.parametrize(("was_on", "is_on", "sentence"), [
+    (False, True, "will write the Services on node1 instead of kube-proxy, because node_kube_nat"),
+    (True, False, "leaves the Services on node1 to kube-proxy, because node_kube_nat"),
+    (False, False, ""), (True, True, "")])
+def test_each_side_has_kube_proxy_where_its_variables_keep_it(was_on, is_on, sentence):
+    pools = [{"cidr": "10.244.0.0/16", "masquerade": True}]
+    plan = plan_of(*(edited("node1", node_kube_nat=switch, calico_nat_masq_pools=pools) for switch in (was_on, is_on)))
+    assert ("node1" in plan.earlier_stand_ins, "node1" in plan.stand_ins) == (not was_on, not is_on)
+    assert [sentence in text for text in plan.writer_changes] == ([True] if sentence else [])
+
+
+def test_a_kube_proxy_that_is_replaced_has_the_options_of_the_base():
+    plan = plan_of(edited("node1", node_kube_nat=False, kube_nat_mode="nftables"), HOSTS)
+    assert plan.earlier_stand_ins["node1"]["mode"] == "nftables"
+
+
 def test_a_named_pod_that_moves_changes_both_hosts():
     mappings = [{"external": "198.51.100.10", "endpoint": "mail/smtp-0"}]
     hosts = {host: {**own, "calico_nat_floating_ip_mappings": mappings} for host, own in HOSTS.items()}

@@ -97,6 +97,15 @@ def test_a_failed_verify_stands_before_a_good_verdict(files):
         "# Molecule has passed", "**The review has found no loss**", "- Verify has passed"]
 
 
+def test_another_writer_of_services_stands_before_the_verdict(files):
+    files.save(NO_LOSS._replace(writer_changes=["Not kube-proxy"]))
+    files.add_success("Verify has passed")
+    assert first_lines(files)[:3] == [
+        "# Molecule has passed", "> **Warning:** Not kube-proxy.", "**The review has found no loss**"]
+    page = files.path.with_suffix(".html").read_text()
+    assert page.index("Not kube-proxy") < page.index("no loss")
+
+
 def test_the_first_failure_stays(files):
     files.save(NO_LOSS)
     files.add_failure("idempotence", Failure("it changes"))
