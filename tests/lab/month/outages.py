@@ -19,7 +19,7 @@ from lab.readme_site import ReadmeSite
 class Outage(NamedTuple):
     """What a fault breaks, and what the audit must say about it."""
 
-    #: The node with the fault.
+    #: The node whose traffic it breaks.
     number: int
     connection: Connection
     #: A finding about that node must fail the audit, have one of these codes, and contain the text.
@@ -80,7 +80,7 @@ def floating_ip_taken(site: ReadmeSite, pods: Workloads, _number: int) -> Iterat
     address, route = f"{FLOATING_IP}/32 dev eth0", f"{FLOATING_IP}/32 via {node_address(number)}"
     with (_changed(site, f"node{number}", f"ip address add {address}", f"ip address delete {address}"),
           _changed(site, "client", f"ip route add {route}", f"ip route delete {route}")):
-        yield Outage(number, to_floating_ip(FLOATING_IP), ("floating-ip-taken",), FLOATING_IP)
+        yield Outage(other(number), to_floating_ip(FLOATING_IP), ("floating-ip-taken",), f"address of node{number}")
 
 
 @contextmanager
