@@ -1,3 +1,4 @@
+---
 minor_changes:
   - >-
     Roles (review) - If a run takes the Services from kube-proxy or leaves them to it, the summary of the role and of
