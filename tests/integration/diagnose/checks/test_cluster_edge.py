@@ -268,6 +268,32 @@ def test_the_rule_of_an_earlier_pod_takes_a_host_port(build, form, pods):
     edge.assert_answer(GATEWAY, "192.0.2.11:81", "no", "stale-host-port")
 
 
+@pytest.mark.parametrize(("form", "flush"), [
+    pytest.param("iptables", "iptables -t nat -F CNI-HOSTPORT-DNAT", marks=pytest.mark.ci),
+    ("nftables", "nft flush chain ip cni_hostport prerouting")])
+def test_a_host_port_that_has_lost_its_rules(build, form, flush):
+    edge = build()
+    edge.items.append(pod("web", "10.244.1.10", (81, "TCP")))
+    map_port(edge, form, "10.244.1.10")
+    edge.reaches("outside", "192.0.2.11", 81)
+    edge.assert_audit()
+    edge.run("node1", flush)
+    edge.reaches("outside", "192.0.2.11", 81, False)
+    edge.assert_audit("host-port-missing")
+
+
+def test_host_ports_that_need_no_rules_are_no_alarm(build):
+    edge = build()
+    in_host, starting, ending = (pod(name, "10.244.1.10", (81, "TCP")) for name in ("host", "starting", "ending"))
+    in_host["spec"]["hostNetwork"], starting["status"]["phase"] = True, "Pending"
+    ending["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    edge.items += [in_host, starting, ending, pod("gone", "10.244.1.99", (82, "TCP"))]
+    edge.assert_audit()
+    edge.items.append(pod("web", "10.244.1.10", (83, "TCP")))
+    edge.run("node1", CILIUM_LINKS)
+    edge.assert_audit("not-diagnosed", "host ports are not checked, because Cilium", "note")
+
+
 def test_host_ports_and_masquerading_in_a_family_without_services(build):
     edge = build(HOST_GW, ipv6=True)
     edge.on_all("ip route add ::/0 via 2001:db8:ff::1")
