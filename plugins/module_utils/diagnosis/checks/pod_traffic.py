@@ -35,7 +35,9 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
     for clients, addresses in ((local_clients, remote), (remote_clients or local_clients, local)):
         for address in addresses[:_SAMPLE]:
             protocol, port = targets[address]
-            packets = [client.packets(protocol, address_number(address), port) for client in clients]
+            # What a pod sends to its own address does not reach the node.
+            packets = [client.packets(protocol, address_number(address), port) for client in clients
+                       if not contains(client.address, address_number(address))]
             if cause := _common_cause(view, packets):
                 yield cause.finding(network.services_at([address]))
 
