@@ -27,6 +27,7 @@ from support.drivers.audits import (
 from support.fakes.cluster_api import TOKEN, tls_api_server
 from support.generators.saved_forms import pack_files
 from support.harness.playbooks import run_playbook
+from support.samples.builders import endpoint_slice, service
 from support.samples.gates import proxy_config
 
 WEB = "default/web:p80"
@@ -107,6 +108,17 @@ def test_damaged_servers(tmp_path, pattern, new, expected):
     saved = Saved(tmp_path, "s09-affinity")
     saved.edit(pattern, new)
     assert alarms(saved.audit()) == expected
+
+
+@pytest.mark.sampled(every=7)
+@pytest.mark.parametrize("name", sorted({case.name for case, version in ipvs_recordings() if version == "1.34"}))
+def test_a_whole_service_that_comes_or_goes_is_another_state_of_the_cluster(tmp_path, name):
+    saved = Saved(tmp_path, name)
+    new = [service("added", clusterIP="10.96.77.7"), endpoint_slice("10.244.2.77", name="added", service_name="added")]
+    assert alarms(audit_saved([*saved.items, *new], saved.path)).keys() == {"stale"}
+    first = next((item for item in saved.items if item["kind"] == "Service"), None)
+    others = [item for item in saved.items if item is not first]
+    assert alarms(audit_saved([*others, *new], saved.path)).keys() == {"stale"}
 
 
 def test_the_configuration_tells_excluded_networks_and_sysctls(tmp_path):

@@ -45,8 +45,8 @@ from ..reconcile.dataplane import PlanSummary
 from ..reconcile.differences import summarize_kinds
 from ..reconcile.result import RunResult
 from ..trace.parse.from_iptables import ipsets_in
+from .ipvs_older_state import ADDRESS, is_older_state
 
-_ADDRESS = f"address of {IPVS_INTERFACE}:"
 _member = re.compile(r"([^,]+),(\w+):(\d+)").match
 
 
@@ -72,6 +72,7 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
     options = replace(options_for(params, cluster, context), is_programmed=lambda *endpoint: endpoint[2] in targets)
     states = [[read_cluster(objects, cluster.version) for objects in one] for one in recent]
     additions = Additions(context.newer) if context.newer else None
+    desired: dict[str, str] = {}
     found = {IPV4: list(_sysctl_differences(node, params.strict_arp)), IPV6: []}
     for family in (one.family for one in context.tools()):
         render = partial(desired_lines, options, family, params.scheduler, warnings)
@@ -80,6 +81,7 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
         for versions in (list(map(render, one)) for one in states):
             required.update(set.intersection(*(set(one.items()) for one in versions)))
             allowed.update(pair for one in versions for pair in one.items())
+        desired.update(required)
         tables = node.rules(family, context.options.backend, (), context.allow_both)[0].dump.tables
         # kube-proxy skips a family that it cannot serve.
         if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
@@ -89,7 +91,7 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
         found = {family: _without_additions(lines, node, additions) for family, lines in found.items()}
         warnings += additions.notes()
     warnings += cluster.warnings
-    return _result(sorted({*found[IPV4], *found[IPV6]}), params, context), found
+    return _result(sorted({*found[IPV4], *found[IPV6]}), desired, params, context), found
 
 
 def desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[Message],
@@ -101,7 +103,7 @@ def desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: 
         lines.update(dict.fromkeys([
             *(line for pair in port.servers.items() for line in server_lines(*pair)),
             *(f"add {ipvs_set(name, family)} {member}" for name, member in port.members),
-            *(f"{_ADDRESS} {member}" for name, member in port.members if name == "IPVS-IPS"),
+            *(f"{ADDRESS} {member}" for name, member in port.members if name == "IPVS-IPS"),
             *(f"-A {OUT_FILTER} {rule}" for rule in port.drops)], port.name))
     return lines
 
@@ -113,11 +115,11 @@ def _line_differences(node: NodeState, family: str, tables: Tables, required: Ma
     desired = {**required, **{f"create {name} {kind}": name for name, kind in types.items()}}
     current = {*_server_lines(node.virtual_servers() or {}, family, required, excluded),
                *(f"-A {OUT_FILTER} {rule}" for rule in tables.get("filter", Table({}, {})).chains.get(OUT_FILTER, ())),
-               *(f"{_ADDRESS} {one}" for one in node.link_addresses().get(IPVS_INTERFACE, ())
+               *(f"{ADDRESS} {one}" for one in node.link_addresses().get(IPVS_INTERFACE, ())
                  if (":" in one) == (family == IPV6) and not one.startswith("fe80:"))}
     unknown: tuple[str, ...] = ()
     if not node.link_addresses():
-        unknown += (_ADDRESS,)
+        unknown += (ADDRESS,)
         warnings.append(NOT_DIAGNOSED.message(f"the addresses of {IPVS_INTERFACE} are not "
                                               "compared without the output of ip addr in NODE.ip-addr"))
     try:
@@ -157,7 +159,7 @@ def _place(line: str) -> str:
         return f"{join_port(address, port)}/{protocol}"
     if command == "add" and "LOOP-BACK" not in name and (found := _member(rest)):
         return f"{join_port(found[1], found[3])}/{found[2]}"
-    return line.rpartition(" ")[2] if line.startswith(_ADDRESS) or name.endswith("IPVS-IPS") else name
+    return line.rpartition(" ")[2] if line.startswith(ADDRESS) or name.endswith("IPVS-IPS") else name
 
 
 def _rule_differences(options: ProxyOptions, family: str, tables: Tables, required: Mapping[str, str],
@@ -210,16 +212,23 @@ def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[Differenc
             yield Difference(name, f"{name} = {node.sysctl(path)}", f"{name} = {value}")
 
 
-def _result(found: Sequence[Difference], params: ProxyParams, context: RunContext) -> RunResult:
+def _filled_sets(node: NodeState) -> set[str]:
+    # The comparison has warned about sets that cannot be read.
+    with suppress(BackendError):
+        return {name for name, current in node.all_sets().items() if current.members}
+    return set()
+
+
+def _result(found: Sequence[Difference], desired: Mapping[str, str], params: ProxyParams,
+            context: RunContext) -> RunResult:
     if not found:
         return RunResult(PlanSummary(), timings=context.timer.timings)
     sides = {"removed": {one.removed for one in found} - {""}, "added": {one.added for one in found} - {""}}
     counts = {**PlanSummary().counts, "rules": {"changed": 0, **{side: len(lines) for side, lines in sides.items()}}}
     summary = PlanSummary(True, (), counts, hashlib.sha256(ascii(found).encode()).hexdigest())
-    endpoints = [line for lines in sides.values() for line in lines if "-LOOP-BACK " not in line or line[0] != "a"]
     cause = None if context.node.virtual_servers() else FLUSHED.message("there are no virtual servers on this node")
-    differences = explain_kinds(params, context.node, summarize_kinds(found), cause,
-                                [bool(endpoints), *(line.endswith(ACTIVE) for line in endpoints)])
+    is_older = is_older_state(sides["removed"], sides["added"], desired, _filled_sets(context.node))
+    differences = explain_kinds(params, context.node, summarize_kinds(found), cause, [is_older])
     return RunResult(summary, [_diff(found, context.options.diff_limit)], timings=context.timer.timings,
                      differences=differences)
 
