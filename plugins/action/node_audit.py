@@ -65,7 +65,8 @@ from ..plugin_utils.diagnose.audit.labels import audit_with_labels
 from ..plugin_utils.diagnose.audit.recent import read_recent
 from ..plugin_utils.diagnose.audit.scope import AuditScope
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
-from ..plugin_utils.diagnose.workloads.store import workloads_of_node
+from ..plugin_utils.diagnose.workloads.export_time import export_time
+from ..plugin_utils.diagnose.workloads.store import stored_time, workloads_of_node
 
 display = Display()
 # Ansible imports this file once, and runs it for each host.
@@ -131,6 +132,9 @@ class ActionModule(ActionBase):
         folder = arguments["snapshot"].get("workloads")
         if request.modules and folder:
             request = request._replace(workloads=workloads_of_node(folder, *self._node_names(request, host)))
+        if sources.get(KUBE_PROXY) and not arguments["saves"]:
+            exported_at = self._export_time(options[KUBE_PROXY]["cluster"], arguments["snapshot"])
+            request = request._replace(exported_at=exported_at)
         if request.modules:
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         if folder and KUBE_PROXY in results:
@@ -139,6 +143,16 @@ class ActionModule(ActionBase):
             if source and results[name].get("traffic"):
                 name_endpoints(results[name]["traffic"], source.pod_names)
         return results
+
+    def _export_time(self, cluster: Any, snapshot: dict[str, Any]) -> float:
+        """Return ``AuditRequest.exported_at`` for the option ``cluster``."""
+        paths = find_on_controller(self, "cluster", cluster)
+        if list(map(os.path.realpath, paths)) != [os.path.realpath(snapshot.get("path") or "")]:
+            return export_time(paths, 0)
+        if snapshot.get("changes") or snapshot.get("read_at"):
+            return 0
+        folder = snapshot.get("workloads")
+        return export_time(str(snapshot.get("source")).split(", "), stored_time(folder) if folder else 0)
 
     def _node_names(self, request: AuditRequest, host: str) -> list[str]:
         """Return what the cluster may call this host. Without the option, only the node knows its name."""
@@ -204,6 +218,7 @@ class ActionModule(ActionBase):
 
     def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""
+        request = request._replace(sent_at=time.time())
         result = run_on_node(self, "metal.nodenet.node_audit", {"request": pack(request)}, self._variables.raw)
         if result.get("failed"):
             raise ValueError(error_of(result))

@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
+from ..diagnosis.checks.node_agents import agent_gone
 from ..diagnosis.followed_node import describe_follower, fix_for_follower, follower_of_services
 from ..diagnosis.summary import NODE, Summary
 from ..finding import NOTE, REWRITE, WARNING, Code, Finding, Message, text_of
@@ -23,17 +25,21 @@ from ..reconcile.differences import STALE, Differences
 from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
 from ..reconcile.owner import running_owners
 from ..reconcile.result import SUMMARY, RunResult
-from .changes import Changes, services_in
+from .changes import Changes, service_of, services_in
 from .comparison import LEFT_OUT, Compared, Comparison
 from .diagnosed import diagnose_node
 from .entry_effects import effect_findings
 from .incomplete import audit_incomplete
+from .kept_proxy import PROXY
+from .old_export import judge_export
 from .unmatched import Unmatched, find_unmatched
 from .window import Window
 
 CHANGES_UNKNOWN = Code("changes-unknown", WARNING,
                        "the API server failed during the audit, so differences may be changes of the cluster",
                        "Check the connection to the API server, and run the audit again", whole_node=True)
+_RESTART = "Restart {} on the node, so that it writes its rules"
+_START_PROXY = "Start kube-proxy on the node, so that it writes its rules, and read in its log why it has ended"
 
 
 class Read(NamedTuple):
@@ -112,6 +118,7 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
                     default=None)
     audits = [_audit_module(comparison, reads, changes if _is_affected(comparison, changes) else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
+    audits = list(map(partial(_with_proxy_state, node), audits, comparisons))
     audits = [_with_effects(audited, comparison, audits, node) if comparison is diagnosed else audited
               for comparison, audited in zip(comparisons, audits)]
     audits = [*left_out, *(_with_writer(_with_follower(audited, node), node) for audited in audits)]
@@ -127,10 +134,26 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
 
 def _without_left_out(comparisons: Sequence[Comparison], node: NodeState) -> tuple[list[Comparison], list[ModuleAudit]]:
     """Return the comparisons to make, and the result for Services if they are not among these."""
-    kept = [comparison for comparison in comparisons if not comparison.is_left_out(node)]
-    text = "Services are not checked, because node_kube_nat is false and no running kube-proxy was found"
-    result = RunResult(warnings=[LEFT_OUT.message(text)]) if kept else RunResult(not_compared=text)
-    return kept, [ModuleAudit(KUBE_NAT_CHAINS.name, result)] * (len(comparisons) - len(kept))
+    reasons = [comparison.why_left_out(node) for comparison in comparisons]
+    kept = [comparison for comparison, reason in zip(comparisons, reasons) if not reason]
+    audits = []
+    for comparison, reason in zip(comparisons, reasons):
+        if reason:
+            text = f"Services are not checked, because node_kube_nat is false and {reason}"
+            result = RunResult(warnings=[LEFT_OUT.message(text)]) if kept else RunResult(not_compared=text)
+            flushed = [finding._replace(fix=_RESTART.format(PROXY)) for finding in comparison.flush_findings(node)]
+            audits.append(ModuleAudit(KUBE_NAT_CHAINS.name, result, flushed))
+    return kept, audits
+
+
+def _with_proxy_state(node: NodeState, audited: ModuleAudit, comparison: Comparison) -> ModuleAudit:
+    """Return an audit that says so if kube-proxy is down. Only its rules decide the verdict."""
+    if audited.result.not_compared or not comparison.has_stopped_proxy(node):
+        return audited
+    fix = _START_PROXY
+    if comparison.exported_at:
+        fix += ". If it runs again, export the cluster again before the next audit"
+    return audited._replace(diagnosis=[*audited.diagnosis, agent_gone(PROXY)], fix_if_stale=fix, fix_of_drift=fix)
 
 
 def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence[ModuleAudit],
@@ -148,11 +171,11 @@ def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence
 
 def _with_writer(audited: ModuleAudit, node: NodeState) -> ModuleAudit:
     """Return an audit whose fix names the program that writes the differing rules, if the node shows it."""
-    if not audited.result.changed:
+    if not audited.result.changed or audited.fix_of_drift:
         return audited
     is_proxy = audited.module == KUBE_NAT_CHAINS.name
     if programs := running_owners(node, is_proxy):
-        return audited._replace(fix_of_drift=f"Restart {programs[0].name} on the node, so that it writes its rules")
+        return audited._replace(fix_of_drift=_RESTART.format(programs[0].name))
     if earlier_runs_on(audited.module, node).params:
         return audited._replace(fix_of_drift="Review and write again, with a new export: run the role node, or "
                                              "metal.nodenet.plan and metal.nodenet.apply")
@@ -198,15 +221,24 @@ def _without_blame(result: RunResult) -> RunResult:
         "Run the audit again"))
 
 
+def _audit_incomplete(comparison: Comparison, node: NodeState, with_diagnosis: bool) -> ModuleAudit | None:
+    """Return the audit of saved files that lack objects or tables; None if nothing is missing."""
+    summary: Summary = {}
+    incomplete = audit_incomplete(comparison, node, summary) if comparison.params.saves else None
+    if not incomplete:
+        return None
+    result, diagnosis = incomplete
+    if with_diagnosis and not summary:
+        diagnosis += diagnose_node(comparison, node, Compared(result), summary=summary)
+    return ModuleAudit(comparison.module.name, result, diagnosis, summary=summary)
+
+
 def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Changes | None,
                   expects_changes: bool, with_diagnosis: bool) -> ModuleAudit:
     name, snapshot, (node, start) = comparison.module.name, comparison.objects or (), reads[-1]
     summary: Summary = {}
-    if comparison.params.saves and (incomplete := audit_incomplete(comparison, node, summary)):
-        result, diagnosis = incomplete
-        if with_diagnosis and not summary:
-            diagnosis += diagnose_node(comparison, node, Compared(result), summary=summary)
-        return ModuleAudit(name, result, diagnosis, summary=summary)
+    if incomplete := _audit_incomplete(comparison, node, with_diagnosis):
+        return incomplete
     window, diagnosis = None, []
     if changes and changes.entries:
         window = Window(snapshot, changes.entries, start)
@@ -219,14 +251,39 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
                                       Compared(result), window.changing, summary)
     else:
         result, services = comparison.compare(node)
+        if doubted := _with_export_doubt(comparison, node, result, with_diagnosis):
+            return doubted
         if with_diagnosis:
             diagnosis = diagnose_node(comparison, node, Compared(result, services), summary=summary)
-    if changes and changes.problem and result.changed:
-        return ModuleAudit(name, _without_blame(result), diagnosis, summary=summary)
-    if not (changes and expects_changes and services and result.changed):
-        return ModuleAudit(name, result, diagnosis, summary=summary)
-    return ModuleAudit(name, result, diagnosis, find_unmatched(services, window or Window(snapshot, (), start)),
-                       summary)
+    audited = ModuleAudit(name, result, diagnosis, summary=summary)
+    if not (changes and result.changed):
+        return audited
+    if changes.problem:
+        return audited._replace(result=_without_blame(result))
+    if not (expects_changes and services):
+        return audited
+    return audited._replace(unmatched=find_unmatched(services, window or Window(snapshot, (), start)))
+
+
+def _with_export_doubt(comparison: Comparison, node: NodeState, result: RunResult,
+                       with_diagnosis: bool) -> ModuleAudit | None:
+    """Return the audit of kube-proxy's rules if the age of the export is the cause of differences, or may be."""
+    if not (comparison.exported_at and comparison.compares_services):
+        return None
+    doubt = judge_export(result, node, comparison.exported_at, comparison.by_default)
+    if not doubt:
+        return None
+    summary: Summary = {}
+    lasting = comparison._replace(objects=_without_endpoints(comparison.objects, doubt.outdated))
+    diagnosis = diagnose_node(lasting, node, Compared(doubt.result), doubt.outdated, summary) if with_diagnosis else []
+    return ModuleAudit(comparison.module.name, doubt.result, diagnosis, summary=summary, fix_if_stale=doubt.fix,
+                       fix_of_drift=doubt.fix)
+
+
+def _without_endpoints(objects: Sequence[Any] | None, services: Collection[str]) -> Sequence[Any] | None:
+    """Return the objects without the endpoints of some services, whose pods may be gone."""
+    return objects and [{**item, "endpoints": []} if item["kind"] == "EndpointSlice" and service_of(item) in services
+                        else item for item in objects]
 
 
 def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compared:

@@ -6,21 +6,22 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from ..cluster.kinds import MissingKindError
+from ..cluster.kinds import MissingKindError, missing_kinds
 from ..cluster.unread import with_checked_kinds
+from ..diagnosis.followed_node import follower_of_services
 from ..diagnosis.networks.all_cnis import without_leftovers
 from ..diagnosis.proxy_rules import OTHER_PROXY
-from ..felix.options import CalicoOptions
-from ..finding import INFO, NOTE, WARNING, Code, Message
+from ..felix.options import CalicoOptions, FloatingIPOptions
+from ..finding import INFO, NOTE, WARNING, Code, Finding, Message
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.detect.ipvs import detect_ipvs
-from ..kube_proxy.ipvs.names import IPVS_SIGN
+from ..kube_proxy.differences import FLUSHED
 from ..kube_proxy.module import KUBE_NAT_CHAINS
-from ..kube_proxy.nftables.names import TABLE
 from ..kube_proxy.other_proxies import other_proxies
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
@@ -34,7 +35,9 @@ from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
 from .calico import below_kube_proxy, calico_context, expects_calico, old_chains, without_unused_ipv6
+from .kept_proxy import has_proxy_pod, has_proxy_rules, keeps_proxy, runs_proxy
 from .moved_addresses import without_moved_addresses
+from .moved_pods import has_working_follower, with_moved_pods
 from .services import ServiceComparison
 from .window import States
 
@@ -72,6 +75,8 @@ class Comparison(NamedTuple):
     by_default: bool = False
     #: See ``RunContext.with_traffic``.
     with_traffic: bool = True
+    #: When the objects were exported, by the clock of the node; 0 if they are from the API, or if that is unknown.
+    exported_at: float = 0
 
     def compare(self, node: NodeState, changing: Mapping[str, States] | None = None) -> Compared:
         """Compare the node. ``changing``: the states of the services that ``objects`` lacks. An error is a result."""
@@ -95,17 +100,33 @@ class Comparison(NamedTuple):
     def _is_default_calico(self) -> bool:
         return self.by_default and not self.module.has_services
 
-    def is_left_out(self, node: NodeState) -> bool:
-        """Return whether the rules of Services are neither the collection's nor those of a running kube-proxy."""
+    def why_left_out(self, node: NodeState) -> str:
+        """Return why Services that the variables leave to kube-proxy are not compared; empty if they are."""
         if not (self.by_default and self.module.has_services):
+            return ""
+        if self.params.saves:
+            return "saved files do not show a kube-proxy"
+        # The comparison reports the error.
+        with suppress(NetfilterError):
+            if not keeps_proxy(self._context(node)):
+                return "the node has no kube-proxy"
+        missing = [] if self.objects is None else missing_kinds(self.objects, ("Service", "EndpointSlice"))
+        return f"the input has no {missing[0]}s" if missing else ""
+
+    def flush_findings(self, node: NodeState) -> list[Finding]:
+        """Return a finding if kube-proxy runs and has no rules. That needs no objects: each cluster has a Service."""
+        with suppress(NetfilterError):
+            if runs_proxy(node) and not has_proxy_rules(self._context(node)):
+                return [FLUSHED.finding("there are no rules of Services on this node", module=self.module.name)]
+        return []
+
+    def has_stopped_proxy(self, node: NodeState) -> bool:
+        """Return whether a comparison that is not left out concerns the rules of a kube-proxy that is down."""
+        if not self.compares_services or self.params.takeover or running_owners(node, has_services=True):
             return False
-        try:
-            names = {program.name for program in running_owners(node, has_services=True)}
-            # A program such as k3s can have its proxy switched off.
-            return "kube-proxy" not in names and not (names and _has_proxy_rules(self._context(node)))
-        except NetfilterError:
-            # The comparison reports it.
-            return False
+        if self.by_default:
+            return not follower_of_services(node)
+        return has_proxy_pod(node) and not earlier_runs_on(self.module.name, node).params
 
     def _context(self, node: NodeState) -> RunContext:
         if self.module is KUBE_NAT_CHAINS:
@@ -117,10 +138,15 @@ class Comparison(NamedTuple):
         params, earlier = self.params, earlier_runs_on(self.module.name, context.node)
         reason: Message = ""
         if isinstance(params, ProxyParams):
-            params = replace(params, node_name=params.node_name or context.node.hostname())
-            reason = "" if earlier.params or params.takeover else _replaced_proxy(context)
+            params = replace(params, node_name=params.node_name or context.node.hostname(),
+                             has_stopped_proxy=self.has_stopped_proxy(context.node))
+            reason = "" if earlier.params or params.takeover or self.by_default else _replaced_proxy(context)
             if not reason and (found := detect_ipvs(params, context, earlier, self.objects)):
                 return found
+        elif isinstance(params, FloatingIPOptions) and params.named_pods and has_working_follower(context.node):
+            detected = detect_options(self.module, replace(params, mappings=[]), context, earlier, self.objects).params
+            if isinstance(detected, FloatingIPOptions):
+                params = with_moved_pods(replace(params, node_name=detected.node_name), detected, context)
         return Detection(params, not_compared=reason) if reason else detect_options(
             self.module, params, context, earlier, self.objects)
 
@@ -152,15 +178,10 @@ class Comparison(NamedTuple):
         return Compared(result, services)
 
 
-def _has_proxy_rules(context: RunContext) -> bool:
-    return TABLE in context.node.table_names() or any(
-        "\n-A KUBE-SVC-" in one.dump.text or IPVS_SIGN in one.dump.text for one in context.rules_to_remove())
-
-
 def _replaced_proxy(context: RunContext) -> Message:
     """Return a reason not to compare if the node has another proxy, and neither kube-proxy nor its rules."""
     node = context.node
     others = without_leftovers(other_proxies(node), node)
-    if not others or node.programs(PROXY_PROGRAMS) or _has_proxy_rules(context):
+    if not others or node.programs(PROXY_PROGRAMS) or has_proxy_rules(context):
         return ""
     return OTHER_PROXY.message(f"{describe(others)}, and there are no service rules of kube-proxy to compare")

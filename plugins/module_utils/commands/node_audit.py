@@ -16,6 +16,7 @@ from ..agent.modules import MODULES
 from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
+from ..audit.old_export import on_own_clock
 from ..cluster.file import parse_items
 from ..cluster.input import with_inline_services
 from ..cluster.workloads import WORKLOADS
@@ -74,9 +75,14 @@ class AuditRequest(NamedTuple):
     pods: Mapping[str, str] = {}
     #: The state directory, for a request that has no module to tell it.
     state_dir: str = DEFAULT_PATH
+    #: When the Services were exported, and when the request was made, by the clock of the controller. The first is 0
+    #: if they are from the API, or if that is unknown.
+    exported_at: float = 0
+    sent_at: float = 0
 
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
+        exported_at = self.exported_at and on_own_clock(self.exported_at, self.sent_at)
         objects = {sha256: parse_items(sha256, data, trusted=True) for sha256, data in self.clusters.items()}
 
         def objects_of(params: Mapping[str, Any]) -> Sequence[Any] | None:
@@ -85,7 +91,7 @@ class AuditRequest(NamedTuple):
             return with_inline_services(in_file, params.get("services"), params.get("endpoint_slices"))
 
         return [Comparison(MODULES[name], MODULES[name].options.from_params(params, check_mode=True),
-                           objects_of(params), name in self.by_default)
+                           objects_of(params), name in self.by_default, exported_at=exported_at)
                 for name, params in self.modules.items()]
 
     def entries(self) -> list[LogEntry]:

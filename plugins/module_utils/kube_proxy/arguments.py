@@ -71,6 +71,8 @@ class ProxyParams(ModuleOptions):
     kept_service_cidrs: Sequence[str] = ()
     #: Where the values come from; see ``detect/past_runs.py``. The rules do not depend on it.
     origins: Mapping[str, Any] | None = None
+    #: Only in audits: the rules are those of a kube-proxy that is down at the moment.
+    has_stopped_proxy: bool = False
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:

@@ -107,4 +107,5 @@ class WritableMode(ProxyMode, ABC, Generic[_Plan]):
 
 def runs_beside_proxy(params: ProxyParams, node: NodeState) -> bool:
     """Return whether the rules are compared with those of a kube-proxy."""
-    return params.state == "present" and bool(params.saves or (not params.takeover and node.programs(PROXY_PROGRAMS)))
+    return params.state == "present" and bool(
+        params.saves or params.has_stopped_proxy or (not params.takeover and node.programs(PROXY_PROGRAMS)))

@@ -129,7 +129,11 @@ def _clues_on_node(params: ProxyParams, context: RunContext, past: Sequence[Past
         # The rules were flushed.
         mode, origin = mode_named(past[0].mode), past[0].place
     return Clues(evidence, ClusterClues(), past, context.families(), _own_addresses(params, context), mode.name,
-                 running.options if running else {}, bool(context.node.programs(PROXY_PROGRAMS))), origin
+                 running.options if running else {}, _has_proxy(params, context)), origin
+
+
+def _has_proxy(params: ProxyParams, context: RunContext) -> bool:
+    return params.has_stopped_proxy or bool(context.node.programs(PROXY_PROGRAMS))
 
 
 def _with_mode(detection: Detection[ProxyParams], origin: Origin | None) -> Detection[ProxyParams]:
@@ -176,7 +180,7 @@ def _find_mode(params: ProxyParams, context: RunContext, running: RunningProxy |
     of_rules = mode_of_rules(context.node)
     told: dict[Origin, str] = {Origin.RUNNING: running.mode} if running else {
         run.place: run.mode for run in past if run.place is Origin.LAST_APPLIED}
-    if not told and of_rules.table and context.node.programs(PROXY_PROGRAMS):
+    if not told and of_rules.table and _has_proxy(params, context):
         # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
         told[Origin.RULES] = of_rules.name
     told[Origin.PROXY_CONFIG] = configured_mode(objects)

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from ...netfilter.kernel.programs import PROXY_PROGRAMS, OtherProgram
 from ...node_state.local_http import http_get
 from ...node_state.part import Part
+from ...node_state.parts.listeners import NODE_LISTENERS
 from ...node_state.state import NodeState
 from ..gates import GATES
 from .configuration import gates_in_configuration, options_in_configuration
@@ -38,6 +39,8 @@ _metrics_field = re.compile(r"""^\s*"?metricsBindAddress"?:\s*["']?([0-9A-Za-z.:
 #: A kube-proxy that was built without a version says v0.0.0.
 _build = re.compile(r'^kubernetes_build_info\{[^}]*git_version="(v[1-9][^"]*)"', re.MULTILINE).search
 _synced = re.compile(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds(?:\{.*\})? (\S+)", re.MULTILINE).findall
+_sync_times = re.compile(r"^kubeproxy_sync_proxy_rules_last_(queued_|)timestamp_seconds(\{.*\}|) ([0-9.e+]+)$",
+                         re.MULTILINE).findall
 _counter = re.compile(r"^kubeproxy_iptables_(\w+)_packets_total (\S+)", re.MULTILINE).findall
 _gates = re.compile(rf'^kubernetes_feature_enabled\{{[^}}]*name="({"|".join(GATES)})"[^}}]*\}} ([01])',
                     re.MULTILINE).findall
@@ -61,6 +64,13 @@ class RunningProxy(NamedTuple):
     gates: Mapping[str, bool] = {}
 
 
+class SyncTimes(NamedTuple):
+    """When kube-proxy last heard of a change in one family, and last wrote its rules. Seconds since 1970, or 0."""
+
+    queued: float
+    synced: float
+
+
 def ask_proxy(node: NodeState) -> RunningProxy | None:
     """Return what the kube-proxy on a node says; None if there is none, or if it does not answer."""
     answers = node.read(PROXY_ANSWERS)
@@ -79,6 +89,24 @@ def last_sync(node: NodeState) -> float | None:
     return max(map(float, _synced(node.read(PROXY_ANSWERS).get("/metrics", ""))), default=None)
 
 
+def current_sync_times(node: NodeState) -> list[SyncTimes]:
+    """Return the times of each family; none if kube-proxy does not answer.
+
+    A live node is asked again, because its first answer can be older than the rules that were read.
+    """
+    answers = _ask(node.programs(PROXY_PROGRAMS)) if node.is_live else node.read(PROXY_ANSWERS)
+    times = {(family, bool(is_queued)): float(value)
+             for is_queued, family, value in _sync_times(answers.get("/metrics", ""))}
+    synced = {family: times.get((family, False), 0) for family, _is_queued in times}
+    return [SyncTimes(times.get((family, True), time), time) for family, time in synced.items()]
+
+
+def has_metrics_port(node: NodeState) -> bool:
+    """Return whether the default metrics address is open. A kube-proxy that does not answer there hangs."""
+    host, _colon, port = _DEFAULT_ADDRESS.partition(":")
+    return any(listener[:2] == ("tcp", int(port)) and listener.accepts(host) for listener in node.read(NODE_LISTENERS))
+
+
 def packet_counters(node: NodeState) -> dict[str, int]:
     """Return the numbers of packets that kube-proxy counts in iptables mode since the node has started.
 
@@ -94,7 +122,7 @@ def _ask(programs: Sequence[OtherProgram]) -> dict[str, str]:
         pages = _pages(host, port)
         if "/metrics" in pages:
             used = [line for line in pages["/metrics"].splitlines()
-                    if _build(line) or _synced(line) or _counter(line) or _gates(line)]
+                    if _build(line) or _sync_times(line) or _counter(line) or _gates(line)]
             names = [found[1] for found in map(_name_flag, map(_command_line, programs)) if found]
             return {**pages, "/metrics": "\n".join(used), "name": names[0] if names else ""}
     return {}

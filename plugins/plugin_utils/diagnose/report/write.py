@@ -105,7 +105,7 @@ def _host_options() -> list[str]:
         if given.get(key):
             options += [option, given[key]]
     for text in given.get("extra_vars") or ():
-        if re.fullmatch(r"(@|nodenet_(cluster_file|access)=)\S+", text):
+        if re.fullmatch(r"(@|nodenet_(cluster_file|access)=)\S+|\{\W*nodenet_cluster_api\W*\}", text):
             options += ["-e", text]
     return options
 

@@ -17,11 +17,12 @@ from typing import Any
 from ....module_utils.cluster.kept_fields import MARKER_KIND
 from ....module_utils.cluster.workloads import Workloads
 from ...common.cluster.workload_fields import kind_of, reduce_workload
+from .export_time import time_in_objects
 from .findings import ClusterReport, cluster_report
 from .objects import ClusterWorkloads
 from .versions import versions_of
 
-_OBJECTS, _REPORT, _VERSIONS = "objects", "report", "versions"
+_OBJECTS, _REPORT, _VERSIONS, _TIME = "objects", "report", "versions", "time"
 
 
 def store_workloads(parent: str, items: Sequence[Any], notes: Sequence[str] = ()) -> str:
@@ -31,6 +32,7 @@ def store_workloads(parent: str, items: Sequence[Any], notes: Sequence[str] = ()
             if kind_of(item) or (isinstance(item, dict) and item.get("kind") == MARKER_KIND)]
     Path(folder, _OBJECTS).write_bytes(pickle.dumps((kept, list(notes))))
     Path(folder, _VERSIONS).write_bytes(pickle.dumps(versions_of(items)))
+    Path(folder, _TIME).write_text(str(time_in_objects(items)))
     workloads = ClusterWorkloads(kept, notes)
     Path(folder, _REPORT).write_bytes(pickle.dumps(cluster_report(workloads, items)))
     nodes = [item for item in items if item["kind"] == "Node"]
@@ -55,6 +57,11 @@ def stored_versions(folder: str) -> dict[str, str]:
     """Return the result of ``versions_of``. Its size grows with the cluster, so do not read it for a healthy host."""
     versions: dict[str, str] = pickle.loads(Path(folder, _VERSIONS).read_bytes())
     return versions
+
+
+def stored_time(folder: str) -> float:
+    """Return the result of ``time_in_objects``."""
+    return float(Path(folder, _TIME).read_text())
 
 
 def stored_report(folder: str) -> ClusterReport:

@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
+import os
+import time
 from contextlib import ExitStack
 
 import pytest
-from support.fakes.programs import running
+from support.fakes.programs import kube_proxy, running
 from support.networks.path_network import POD
 from support.networks.tried_site import TriedSite, pods
 
@@ -45,11 +47,28 @@ def test_an_audit_checks_the_services_of_a_running_kube_proxy_and_says_what_it_l
     site.start_proxy()
     flush_services(site)
     run = site.run("verify", "--limit=node1,node2").failed("Drift on: node1", "shop/db", "Fix: Restart kube-proxy")
+    assert "2 nodes: 1 ok, 1 differs" in run.flat
     assert "note: node2: Services are not checked, because node_kube_nat is false" in run.flat
     for text in (run.flat, *reports(site)):
         text = text.replace("\\", "")
         assert "Services are not checked" in text and "host_ips is false" in text
         assert "cluster.json, which was written" in text
+
+
+def test_an_old_export_passes_and_the_last_lines_say_what_was_not_compared(site, tmp_path):
+    site.services["inner"].endpoints = pods(3)
+    site.set([], node_kube_nat=False, node_probe_expectations=False)
+    path = site.fleet.folder / "cluster.json"
+    os.utime(path, (time.time() - 3600,) * 2)
+    metrics = "".join(f"kubeproxy_sync_proxy_rules_last_{name}timestamp_seconds {time.time()}\n"
+                      for name in ("queued_", ""))
+    with kube_proxy(site.hosts["node1"], tmp_path, {"/metrics": metrics}):
+        run = site.run("verify", "--limit=node1").ok()
+        assert "the export is old" in run.flat and "Not compared: shop/inner:a" in run.flat
+        assert "restart" not in run.flat.lower()
+        nodes = [item for item in site.objects() if item["kind"] == "Node"]
+        site.fleet.write(path.name, {"kind": "List", "items": nodes})
+        assert "the input has no Services" in site.run("verify", "--limit=node1").ok().flat
 
 
 def test_a_floating_ip_without_its_pod_is_broken_although_it_equals_the_file(site):
