@@ -8,11 +8,14 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.system.system_change import system_changes_in
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, persist_rules
 from support.drivers.calico import MASQ
 from support.fakes.programs import running
 from support.harness.agent import Agent
+from support.harness.follower import followed_cluster, follower
+from support.networks.followed_site import EXPORT
 from support.samples.guarded import NEW, OLD, run
 
 
@@ -62,3 +65,16 @@ def test_a_check_without_persistence_does_not_say_that_they_stay(nft_agent: Agen
     with running("kube-proxy", nft_agent.node, tmp_path):
         result = persist(nft_agent, state="forgotten", modules=["calico_masq"], check=True)
     assert result["changed"] and not result["notes"]
+
+
+@pytest.mark.slow
+def test_the_follower_no_longer_takes_the_services_over(nft_agent: Agent, tmp_path: Path) -> None:
+    with followed_cluster(nft_agent, EXPORT), follower(nft_agent) as program:
+        program.wait(lambda: nft_agent.state.exists("follow", "followed.json"))
+        with running("kube-proxy", nft_agent.node, tmp_path):
+            program.wait_for_log("It gets the ports")
+            assert "forgets the Services" in str(persist(nft_agent)["warnings"])
+        program.wait_for_log("This node has no options for Services")
+    nft_agent.node.exec("nft", "flush", "ruleset")
+    nft_agent.ok("restore")
+    assert "KUBE-SERVICES" not in nft_agent.node.save("ipv4")

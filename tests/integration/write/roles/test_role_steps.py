@@ -115,6 +115,12 @@ def plays(values):
                          for module, options in tasks.items()), save]}]
 
 
+def comparable(result):
+    """A single task traces the effects of its own entries. A role traces all of them after its last module."""
+    fields = {key: value for key, value in result.items() if key not in ("timings", "detected", "entry_effects")}
+    return {**fields, "warnings": [text for text in result.get("warnings", ()) if "without effect" not in text]}
+
+
 def rules_of(host):
     sets = [line for line in host.exec("ipset", "save").splitlines() if line.startswith("add")]
     tables = [host.exec("nft", "list", "table", *line.split()[1:]) for line in host.exec("nft", "list", "tables")
@@ -138,7 +144,6 @@ def test_the_role_has_the_results_and_rules_of_single_tasks(tmp_path, nodes):
         site.fleet.write("cluster.json", values["objects"])
         site.executions(str(site.fleet.write("both.yml", plays(values))), "--diff")
         assert not (tmp_path / "role/between").exists()
-        of_role, of_tasks = ([{key: value for key, value in result.items() if key not in ("timings", "detected")}
-                              for result in site.fleet.read(f"{name}.json")] for name in site.nodes)
+        of_role, of_tasks = (list(map(comparable, site.fleet.read(f"{name}.json"))) for name in site.nodes)
         assert of_role == of_tasks, number
         assert rules_of(site.nodes["role"]) == rules_of(site.nodes["tasks"]), number
