@@ -12,3 +12,6 @@ bugfixes:
   - >-
     Roles (review) - A sysctl is said to repair an expectation only if it concerns forwarding or bridges in that address
     family, and if the node has stopped the packets before.
+  - >-
+    Diagnosis (verify) - If a floating IP names a pod, a live audit reports differing rules. The node only got the
+    verdict ``failed``, without a cause.

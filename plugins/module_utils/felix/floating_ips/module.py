@@ -115,7 +115,8 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
     found = _AS_FELIX.detect(task, context, earlier, objects)
     if task.state == "present" and names_of_pods(task.mappings) and not found.not_compared:
         released = released_addresses(found.params, found.objects or (), context, earlier)
-        context.node.facts.setdefault(RELEASED, set()).update(released)
+        # An audit copies the facts to JSON.
+        context.node.facts[RELEASED] = sorted({*context.node.facts.get(RELEASED, ()), *released})
     return found
 
 

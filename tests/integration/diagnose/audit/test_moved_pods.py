@@ -44,3 +44,14 @@ def test_only_a_working_follower_explains_the_rule(nft_node, monkeypatch, rule, 
     result = command.unpack(response)["modules"]["floating_ip"]
     assert result["changed"] != is_excused, result
     assert not is_excused or alarms(result) == {"pod-moved": [EXTERNAL]}
+
+
+def test_a_node_with_a_named_pod_returns_its_state(nft_node):
+    """A live audit asks for the state when rules differ, and ``collect`` always does."""
+    params = ArgumentSpecValidator(**ARGUMENTS["floating_ip"]).validate({
+        "node_name": "node1", "families": ["ipv4"], "state_dir": "/nonexistent",
+        "mappings": [{"external": EXTERNAL, "endpoint": "mail/smtp-0"}],
+        "named_pods": {"mail/smtp-0": ["node2", {"ipv4": "10.244.2.30"}, True]}}).validated_parameters
+    result = nft_node.run_module(node_audit, {"request": command.pack(
+        command.AuditRequest({"floating_ip": params}, {}, keep_state=True))})
+    assert command.unpack(result["response"])["state"]
