@@ -463,7 +463,7 @@
 - what: "Trials: unknown endpoints excuse a broken connection"
   tests: tests/unit/plugin_utils/test_trial_evidence.py
   test: test_only_deleted_and_terminating_endpoints_excuse_a_failure
-  file: plugins/plugin_utils/change/write/trials/results.py
+  file: plugins/module_utils/expectations/trials/decision.py
   old: "not in endpoints:\n            return False"
   new: "not in endpoints:\n            return True"
 - what: "Base: a change is compared with the tip of its target"

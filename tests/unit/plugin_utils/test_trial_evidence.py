@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.layout import ClusterLayout
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.decision import without_ended_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
     NO_CLIENT_LEFT,
     EntryTargets,
@@ -19,7 +20,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
     summarise_trials,
     why_not_confirmed,
     with_earlier_results,
-    without_ended_pods,
 )
 from support.samples.builders import endpoint_slice, service
 
@@ -51,7 +51,9 @@ def endpoints_with(*conditions):
     (FRONTEND._replace(is_frontend=False, address="10.244.1.1"), endpoints_with(TERMINATING, READY), True),
     (FRONTEND._replace(is_frontend=False, address="10.244.1.2"), endpoints_with(TERMINATING, UNREADY), False)])
 def test_only_deleted_and_terminating_endpoints_excuse_a_failure(target, endpoints, is_confirmed):
-    assert (not why_not_confirmed([without_ended_pods(sender(FAILS, target), endpoints)])) == is_confirmed
+    failing = sender(FAILS, target)
+    excused = failing._replace(order=without_ended_pods(failing.order, endpoints))
+    assert (not why_not_confirmed([excused])) == is_confirmed
 
 
 @pytest.mark.parametrize(("before", "after", "is_confirmed", "needs_canary"), [

@@ -16,6 +16,7 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
 from .....module_utils.cluster.lenient import value_at
 from .....module_utils.expectations.layout import valid_networks
+from .....module_utils.expectations.trials.decision import failure_text, title_of
 from .....module_utils.expectations.trials.records import TrialPhase, TrialSet
 from ....common.node.rule_request import RuleRequests
 from ....common.report.host_ranges import compact_hosts
@@ -32,7 +33,6 @@ from ...pin.window_settings import TRIES
 from ...report.entries import counted_as
 from ..running_batch import LEAST_SECONDS
 from .batch import SenderKind, SenderTrials, take_senders
-from .results import failure_text, title_of
 from .steps import controller_for, login_ports, run_phase
 
 _ADVICE = ("The old rules have the endpoints of their time, whose pods may be gone. Restore the old variables, export "

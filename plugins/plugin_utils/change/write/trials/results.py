@@ -17,23 +17,22 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from .....module_utils.expectations.expectation import Expectation
-from .....module_utils.expectations.layout import of_family
+from .....module_utils.expectations.trials.decision import failure_text, title_of, why_broken
 from .....module_utils.expectations.trials.records import (
     MOST_ENDPOINTS,
     NO_CLIENT_LEFT,
-    NO_ENDPOINT_LEFT,
     ExpectedTrial,
     Tally,
     TrialPhase,
     TrialTarget,
 )
 from .....module_utils.messages import join_first
-from .....module_utils.sender.attempts import TCP, family_in
+from .....module_utils.sender.attempts import TCP
 from .....module_utils.text_enum import TextEnum
 from ....common.report.host_ranges import compact_hosts
 from ....common.report.values import first_of
@@ -68,10 +67,8 @@ def why_not_writable(senders: Sequence[SenderTrials]) -> str:
 
 def why_not_confirmed(senders: Sequence[SenderTrials]) -> str:
     """Return why the batch must be undone; empty if it may be confirmed."""
-    broken = [f"{title_of(sender, trial)} worked before the write, and {failure_text(trial.after)} after it"
-              for sender, trial in _trials(senders) if trial.after and trial.is_broken]
-    if broken:
-        return first_of(broken, "; ")
+    if broken := why_broken(senders):
+        return broken
     return first_of((f"{sender.name} could not try its connections after the write: {reason}"
                      for sender, trial in _trials(senders) if (reason := _why_unrepeated(sender, trial))), ". ")
 
@@ -96,24 +93,6 @@ def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
     if failing or any(not trial.again or trial.again.gap for _sender, trial in broken):
         return "Whether the rollback has helped is unknown"
     return "It works again" if len(broken) == 1 else "They work again"
-
-
-def without_ended_pods(sender: SenderTrials, endpoints: Mapping[str, Collection[str]] | None) -> SenderTrials:
-    """Return a sender without the failures whose destination has left the cluster.
-
-    ``endpoints``: those of each Service that are neither deleted nor terminating; None if they are unknown.
-    """
-    def has_ended(target: TrialTarget) -> bool:
-        if endpoints is None or target.service not in endpoints:
-            return False
-        remaining = endpoints[target.service]
-        if target.is_frontend:
-            return not of_family(remaining, family_in(target.address))
-        return target.address not in remaining
-
-    trials = [trial._replace(after=NO_ENDPOINT_LEFT) if trial.is_broken and has_ended(trial.target) else trial
-              for trial in sender.order.trials]
-    return sender._replace(order=sender.order._replace(trials=trials))
 
 
 def with_earlier_results(sender: SenderTrials, senders: Sequence[SenderTrials]) -> SenderTrials:
@@ -281,19 +260,3 @@ def _by_entry(senders: Sequence[SenderTrials]) -> dict[str, _EntrySummary]:
 
 def _trials(senders: Sequence[SenderTrials]) -> Iterator[tuple[SenderTrials, ExpectedTrial]]:
     return ((sender, trial) for sender in senders for trial in sender.order.trials)
-
-
-def title_of(sender: SenderTrials, trial: ExpectedTrial) -> str:
-    """Return the client and the target of a trial."""
-    client = f"its new node {sender.name}" if trial.target.is_at_new_node else sender.name
-    if trial.namespace:
-        client = f"{sender.pod_names.get(trial.source, f'the pod {trial.source}')} on {sender.name}"
-    name = next(entry.expectation.target.name for entry in sender.order.entries
-                if entry.expectation.text == trial.entry)
-    protocol = "" if trial.target.protocol == "tcp" else f"/{trial.target.protocol}"
-    return f"{client} to {name and f'{name} at '}{trial.target.connection('').target}{protocol}"
-
-
-def failure_text(tally: Tally) -> str:
-    """Return what the failed connections did, and how many they were."""
-    return f"{tally.error} in {tally.failed} of {tally.failed + tally.worked} tries" if tally.worked else tally.error

@@ -16,6 +16,7 @@ from .....module_utils.cluster.file import ClusterFileError
 from .....module_utils.cluster.lenient import value_at
 from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.results import as_json, from_json
+from .....module_utils.expectations.trials.decision import without_ended_pods
 from .....module_utils.expectations.trials.records import (
     EntryTargets,
     ExpectedTrial,
@@ -48,7 +49,7 @@ from ...pin.window import Window
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
 from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch
-from .results import effect_of_rollback, why_not_confirmed, why_not_writable, with_earlier_results, without_ended_pods
+from .results import effect_of_rollback, why_not_confirmed, why_not_writable, with_earlier_results
 from .traced import entries_with_new_source, unchanged_entries
 from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
 
@@ -241,7 +242,7 @@ def problem_after_write(action: Any, variables: Variables) -> str:
             with suppress(AnsibleError):
                 endpoints = plain(_on_node(action, variables, services=services, expectations=request)["endpoints"])
             for sender in senders:
-                without_ended_pods(sender, endpoints).save()
+                sender._replace(order=without_ended_pods(sender.order, endpoints)).save()
         return why_not_confirmed(senders_of_batch())
 
     return _once_for_batch("confirm", decide)
