@@ -74,7 +74,7 @@ def start(state_dir: StateDir, armed: ArmedGuard) -> None:
                   f"--on-startup={_seconds_after_startup(remaining)}", f"--on-active={math.ceil(remaining)}",
                   "--timer-property=AccuracySec=1s", "--property=Restart=on-failure",
                   "--property=RestartSec=5s", "--property=SyslogIdentifier=nodenet", "--collect",
-                  f"--property=StandardInputData={script}", "/bin/sh", "-s", *argv])
+                  f"--property=StandardInputData={script}", "/usr/bin/env", "/bin/sh", "-s", *argv])
     else:
         start_detached([*argv, "--deadline", repr(armed.deadline)], state_dir.file(LOG))
 
