@@ -25,6 +25,7 @@ from .stored.formats import (
     LAST_APPLIED,
     LATER_CHANGES,
     OLD_SETTINGS,
+    OWN_TRIALS,
     ROLLBACK_SNAPSHOT,
     RUN_HISTORY,
     RUN_WRITES,
@@ -56,7 +57,7 @@ _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, P
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
                     "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
-                    "writes.json": RUN_WRITES}
+                    "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

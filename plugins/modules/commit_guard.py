@@ -178,6 +178,12 @@ not_restored:
   type: list
   elements: str
   version_added: 0.5.0
+reason:
+  description: The expected connections that the run has broken. With C(node_probe_expectations), a node tries these by
+    itself.
+  returned: for O(state=rolled_back), if the node has already rolled back because of them
+  type: str
+  version_added: 0.13.0
 diff:
   description: The changes of the rollback, one entry for each family and table.
   returned: for O(state=rolled_back)

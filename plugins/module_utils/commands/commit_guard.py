@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ..agent.commit_confirm import guard, history, later_changes, rollback, writes
+from ..agent.commit_confirm import guard, history, later_changes, own_trials, rollback, writes
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
@@ -245,9 +245,12 @@ def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str]
 
 def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Result:
     """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
-    outcome, at, _reason = guard.last_outcome(options.directory, options.run)
+    outcome, at, reason = guard.last_outcome(options.directory, options.run)
     if outcome == guard.CONFIRMATION and not options.undo_confirmed:
         raise ReconcileError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.",
                              {"changed": False, "is_confirmed": True})
-    return {"changed": False, "restored": [], "not_restored": [], "diff": [],
-            "messages": [_why_not_armed(options, current)]}
+    result = {"changed": False, "restored": [], "not_restored": [], "diff": [],
+              "messages": [_why_not_armed(options, current)]}
+    if outcome == guard.ROLLED_BACK and own_trials.was_undone(options.directory, options.run):
+        result["reason"] = reason
+    return result

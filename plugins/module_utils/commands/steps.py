@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -49,12 +49,12 @@ def main() -> None:
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "int", "default": 0},
                             "outlook": {"type": "dict"}, "finds_lockouts": {"type": "bool"},
                             "is_judged": {"type": "bool"}, "plans": {"type": "dict"},
-                            "effects": {"type": "dict"}}, supports_check_mode=True)
+                            "effects": {"type": "dict"}, "own_trials": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
     if module.params["writes"]:
-        run.write(steps, module.params["writes"], module.params["plans"] or {})
+        run.write(steps, module.params["writes"], module.params["plans"] or {}, module.params["own_trials"])
     else:
         run.look(steps, module.params["finds_lockouts"], module.params["is_judged"])
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
@@ -107,10 +107,12 @@ class _StepsRun:
             self._look(rest)
         self._find_obstacles(rest, finds_lockouts)
 
-    def write(self, steps: Sequence[_Step], count: int, plans: Mapping[str, str]) -> None:
+    def write(self, steps: Sequence[_Step], count: int, plans: Mapping[str, str],
+              own_trials: Mapping[str, Any] | None) -> None:
         """Let so many steps write, up to the first that fails. Then look at the others.
 
         ``plans``: the ``plan_sha256`` that some modules must still have. Otherwise the first step is refused.
+        ``own_trials``: the ``OwnTrials`` for the guard that a step arms.
         """
         differing = [step["name"] for step in steps if step["name"] in plans
                      and self._checked(step).get("plan_sha256", "") not in ("", plans[step["name"]])]
@@ -118,10 +120,21 @@ class _StepsRun:
             self.results[steps[0]["name"]] = {
                 **_FAILED, "refused": True, "msg": f"{', '.join(differing)}: the node has changed since this run has "
                                                    "compared it with the plan. Review it again"}
-        elif all(self._add(step, may_write=True) for step in steps[:count]):
+        elif self._write(steps[:count], own_trials):
             # The result of the write must reach the controller. A step that crashes does so again in its own task.
             with suppress(Exception):
                 self._look(steps[count:])
+
+    def _write(self, steps: Sequence[_Step], own_trials: Mapping[str, Any] | None) -> bool:
+        with ExitStack() as cleanup:
+            for step in steps:
+                if not self._add(step, may_write=True):
+                    return False
+                if own_trials and self._guard and step["module"] == "commit_guard":
+                    from ..agent.commit_confirm.own_trials import OwnTrials, writing
+                    cleanup.enter_context(writing(self._guard[0], OwnTrials.of_data(own_trials),
+                                                  self.results[step["name"]][WARNINGS].append))
+        return True
 
     def compare_traffic(self, steps: Sequence[_Step], request: Mapping[str, Any] | None) -> _Result | None:
         """Give each checked module its effects. Return the outlook, if that saves comparisons or an execution.

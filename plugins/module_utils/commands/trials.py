@@ -1,22 +1,22 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The command ``trials``: opens the connections of expectations around a write. It changes nothing on the node."""
+"""The command ``trials``: opens the connections of expectations around a write. It changes no rules."""
 
 from __future__ import annotations
 
 import gc
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import ExitStack
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..agent.commit_confirm.trial_phase import repeat, try_for_controller
 from ..expectations.results import as_json, from_json
-from ..expectations.trials.records import ExpectedTrial, TrialPhase, TrialSet
-from ..expectations.trials.sending import first_trials, later_trials
-from ..sender.pods import Source
+from ..expectations.trials.records import TrialPhase, TrialSet
+from ..expectations.trials.sending import first_trials
+from ..state_dir import StateDir
 from .module_exit import exit_with
 
 if TYPE_CHECKING:
@@ -27,22 +27,28 @@ if TYPE_CHECKING:
 def main() -> None:
     """Run a phase of a ``TrialSet``. With ``expectations``, find its targets first.
 
+    With ``run_id``, share the results after the write with the guard of that run.
     With ``services``, instead return their remaining ``endpoints`` now, or None if the node cannot know them.
     """
     module = AnsibleModule({"order": {"type": "str"}, "phase": {"type": "str"}, "expectations": {"type": "raw"},
-                            "services": {"type": "list", "elements": "str"}}, supports_check_mode=True)
+                            "services": {"type": "list", "elements": "str"}, "state_dir": {"type": "path"},
+                            "run_id": {"type": "str"}, "has_probes": {"type": "bool"}}, supports_check_mode=True)
     # A run creates many small objects and few reference cycles, so garbage collection only costs time.
     gc.disable()
     params = module.params
     if params["services"]:
-        exit_with(module, lambda: {"endpoints": _current_endpoints(params["services"], params["expectations"])})
+        from ..agent.commit_confirm.followed_endpoints import remaining_endpoints
+        exit_with(module, lambda: {"endpoints": remaining_endpoints(StateDir(params["state_dir"]), params["services"])})
+    if params["run_id"]:
+        exit_with(module, lambda: {"order": as_json(try_for_controller(
+            StateDir(params["state_dir"]), params["run_id"], from_json(params["order"]), params["has_probes"]))})
     exit_with(module, lambda: {"order": as_json(_run(from_json(params["order"]), params["phase"],
                                                      params["expectations"]))})
 
 
 def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None) -> TrialSet:
     if phase != TrialPhase.BEFORE:
-        return later_trials(order, phase, partial(_substitutes, order))
+        return repeat(order, phase)
     # A phase under the guard rarely needs this code, so it loads none of it.
     from ..expectations.trials.clients import NodeClients
     from ..node_state.from_kernel import KernelState
@@ -55,23 +61,7 @@ def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None) ->
         return first_trials(order, NodeClients(node, order, cleanup).choices)
 
 
-def _substitutes(order: TrialSet, trials: Sequence[ExpectedTrial], cleanup: ExitStack) -> list[list[Source]]:
-    from ..expectations.trials.clients import NodeClients
-    from ..node_state.from_kernel import KernelState
-    return list(map(NodeClients(KernelState(read_only=True), order, cleanup).like_source_of, trials))
-
-
 def _objects(node: NodeState, expectations: Mapping[str, Any]) -> RunObjects:
     from .run_module import validated_run
     from .run_objects import objects_of_run
     return objects_of_run(node, *validated_run(expectations["module"], expectations["options"]))
-
-
-def _current_endpoints(services: Sequence[str], expectations: Mapping[str, Any]) -> dict[str, list[str]] | None:
-    from ..expectations.layout import ClusterLayout
-    from ..node_state.from_kernel import KernelState
-    objects = _objects(KernelState(read_only=True), expectations)
-    if not objects.are_current:
-        return None
-    layout = ClusterLayout(objects.after, {})
-    return {service: layout.remaining_endpoints(service) for service in services}

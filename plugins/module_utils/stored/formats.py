@@ -69,6 +69,8 @@ OLD_SETTINGS = Format("old settings of the system")
 LATER_CHANGES = Format("later changes")
 #: The same holds for this one.
 RUN_WRITES = Format("writes of runs")
+#: And for this one.
+OWN_TRIALS = Format("trials of a guard")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 #: In the cache. The agent does not read it.

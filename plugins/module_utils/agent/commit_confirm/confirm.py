@@ -72,6 +72,7 @@ def _record_confirmation(state_dir: StateDir, run_id: str, since: float) -> None
             state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)
         state_dir.move(guard.WRITTEN, guard.PREVIOUS_WRITTEN)
     guard.write_outcome(state_dir, run_id, guard.CONFIRMATION, "confirmed")
+    state_dir.remove(*guard.TRIALS)
     state_dir.remove(*guard.CONFIRMED)
     remove_guard_files(state_dir)
 

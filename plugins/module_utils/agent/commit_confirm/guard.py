@@ -35,6 +35,8 @@ SNAPSHOT = (GUARD, "snapshot.json")
 WRITTEN = (GUARD, "written.json")
 #: The sysctls and files that the run has changed, with their old contents.
 SYSTEM = (GUARD, "system.json")
+#: The trials of the run. They stay after a rollback, for a controller that comes late.
+TRIALS = (GUARD, "trials.json")
 #: Snapshot and modules of the last confirmed run.
 PREVIOUS_SNAPSHOT = (PREVIOUS, "snapshot.json")
 PREVIOUS_WRITTEN = (PREVIOUS, "written.json")

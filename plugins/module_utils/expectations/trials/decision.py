@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides whether a write has broken connections. Nothing here reads a file or sends a packet."""
+"""Decides whether a write has broken connections, on the controller and on a node that is left alone."""
 
 from __future__ import annotations
 
@@ -39,6 +39,12 @@ def why_broken(senders: Iterable[TrialSender]) -> str:
     return join_first(list(dict.fromkeys(broken)), _MOST_NAMED, "; ")
 
 
+def failing_services(orders: Iterable[TrialSet]) -> list[str]:
+    """Return the Services whose current endpoints can excuse a broken trial."""
+    return sorted({trial.target.service for order in orders for trial in order.trials
+                   if trial.is_broken and trial.target.service})
+
+
 def without_ended_pods(order: TrialSet, endpoints: Mapping[str, Collection[str]] | None) -> TrialSet:
     """Return an order without the failures whose destination has left the cluster.
 
@@ -52,6 +58,9 @@ def without_ended_pods(order: TrialSet, endpoints: Mapping[str, Collection[str]]
             return not of_family(remaining, family_in(target.address))
         return target.address not in remaining
 
+    if order.is_undone:
+        # The node has its old rules, so its batch cannot be confirmed.
+        return order
     trials = [trial._replace(after=NO_ENDPOINT_LEFT) if trial.is_broken and has_ended(trial.target) else trial
               for trial in order.trials]
     return order._replace(trials=trials)

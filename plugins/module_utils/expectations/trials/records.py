@@ -61,6 +61,9 @@ class TrialTarget(NamedTuple):
     is_moving: bool = False
     #: The same address, as its new node tries it itself after the write.
     is_at_new_node: bool = False
+    #: Whether the node that has found this target has an endpoint of its Service, and whether it has its address.
+    ends_here: bool = False
+    is_own_address: bool = False
 
     @property
     def is_searched(self) -> bool:
@@ -194,3 +197,5 @@ class TrialSet(NamedTuple):
     with_new_source: Sequence[str] = ()
     #: The entries that the review has found not met.
     unmet: Sequence[str] = ()
+    #: Whether the node has found a broken trial without the controller, and rolls back.
+    is_undone: bool = False

@@ -73,11 +73,12 @@ def _with_source(trial: ExpectedTrial, source: Source) -> ExpectedTrial:
 def later_trials(order: TrialSet, phase: str, substitutes: _Substitutes) -> TrialSet:
     """Return an order with the results after the write, or after the rollback. Raises ``NetfilterError``.
 
-    If a source pod has ended, its spare takes its place, or else another of the ``substitutes``.
+    If a source pod has ended, its spare takes its place, or else another of the ``substitutes``. A trial that already
+    has its result after the write keeps it.
     """
     trials, deadline = list(order.trials), time.monotonic() + order.seconds
     due = [position for position, trial in enumerate(trials)
-           if (trial.is_broken if phase == TrialPhase.AGAIN else trial.has_client)]
+           if (trial.is_broken if phase == TrialPhase.AGAIN else trial.has_client and trial.after is None)]
     due.sort(key=lambda position: not trials[position].has_worked)
     tallies = _repeated([trials[position] for position in due], phase, deadline)
     for position, tally in zip(due, tallies):

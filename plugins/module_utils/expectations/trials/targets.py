@@ -120,8 +120,9 @@ class TargetFinder:
     def _target(self, expectation: Expectation, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:
         is_sensitive = not {*_ports(new), *_ports(old)}.isdisjoint([*SENSITIVE_PORTS, *self._order.login_ports])
         owner = self._new.node_of(new.address)
+        ends_here = bool(new.frontend) and self._ends_here(new, old)
         if new.frontend:
-            passes_here = self._ends_here(new, old) or (owner == self._node and not new.frontend.is_local)
+            passes_here = ends_here or (owner == self._node and not new.frontend.is_local)
         else:
             # An address without an owner can be a floating IP of this node.
             passes_here = owner == self._node or not (owner or is_sensitive)
@@ -129,7 +130,8 @@ class TargetFinder:
                              max(1, len(_receivers(new)), len(_receivers(old))), is_sensitive, bool(new.frontend),
                              passes_here, service=self._followed_service(expectation, new),
                              needs_search=expectation.text not in self._order.unchanged or new.backends != old.backends,
-                             is_moving=new.address in self._order.moving)
+                             is_moving=new.address in self._order.moving, ends_here=ends_here,
+                             is_own_address=owner == self._node)
         if (old.address, old.port) == (new.address, new.port):
             return target
         return target._replace(old_address=old.address, old_port=old.port)

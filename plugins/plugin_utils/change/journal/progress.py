@@ -195,12 +195,20 @@ def undone_outcome(member: BatchMember, effect: str) -> Outcome:
     if rollback.get("not_restored"):
         return Outcome(outcomes.FAILED, f"{error}. The guard has ended, but {'; '.join(rollback['not_restored'])}.")
     if details.get("may_be_armed"):
-        return Outcome(outcomes.ROLLED_BACK, f"{error}. {effect}" if effect else error)
+        return Outcome(outcomes.ROLLED_BACK, ". ".join(filter(None, [error, effect, _own_rollback(details)])))
     if details.get("unreachable_node"):
         return Outcome(outcomes.UNREACHABLE, error)
     if details.get("is_held_back"):
         return Outcome(outcomes.NOT_REACHED, error)
     return Outcome(outcomes.REFUSED if details.get("refused") else outcomes.FAILED, error)
+
+
+def _own_rollback(details: Mapping[str, Any]) -> str:
+    """Return the sentence about a node that has not waited for the controller. It names no connection twice."""
+    reason = details["rollback"].get("reason")
+    if not reason:
+        return ""
+    return "The node had rolled back by itself" + ("" if reason in details["error"] else f": {reason}")
 
 
 def _future(member: BatchMember) -> str:

@@ -108,16 +108,17 @@ class HostSteps:
         except AnsibleActionFail:
             return
 
-    def write(self, options: Mapping[str, Options], is_check: bool,
-              plans: Mapping[str, str] | None = None) -> Iterator[tuple[str, dict[str, Any]]]:
+    def write(self, options: Mapping[str, Options], is_check: bool, plans: Mapping[str, str] | None = None,
+              own_trials: Mapping[str, Any] | None = None) -> Iterator[tuple[str, dict[str, Any]]]:
         """Run steps in one execution, and yield each with its result, up to the first that fails.
 
         ``plans``: the ``plan_sha256`` that some modules must have before the first step.
+        ``own_trials``: the ``OwnTrials`` for the guard that a step arms.
         If the execution as a whole fails, any of the steps may have run, and this raises its error.
         """
         remaining = dict(options)
         while remaining:
-            if failure := self._execute(remaining, is_check, writes=len(remaining), plans=plans):
+            if failure := self._execute(remaining, is_check, writes=len(remaining), plans=plans, own_trials=own_trials):
                 raise AnsibleActionFail(error_of(failure))
             plans = None
             for step in list(remaining):

@@ -47,7 +47,7 @@ from .armed_guards import noting_guard, user_and_host
 from .batches import ChangeKind
 from .earlier_runs import marks_of
 from .running_batch import LEAST_SECONDS, RunningBatch, enter_of_batch, running_batch
-from .trials.steps import problem_after_write, problem_before_write, try_before
+from .trials.steps import problem_after_write, problem_before_write, trials_for_guard, try_before
 
 #: The part of a wave's time that each sender gets. Writers send at the same time, and the others one by one.
 _SHARE_OF_GUARD = 1 / 4
@@ -134,7 +134,7 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
             arming = {"state": "armed", "timeout": seconds, "controller": user_and_host(), **agent_arguments()}
             steps = {GUARD: _guard_options(modules, run_id, arming), **steps}
         enter_of_batch(JournalStep.WRITE, modules.host, StepStatus.SENT, may_be_armed=is_guarded)
-        failure = _run_steps(modules, steps, results, plans)
+        failure = _run_steps(modules, steps, results, plans, _own_trials(batch, modules.host))
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     # If the answer of the node is lost, it may have armed the guard.
@@ -158,6 +158,10 @@ def _has_trials(batch: JournalBatch) -> bool:
     return any(member.details.get("has_trials") for member in batch.members.values())
 
 
+def _own_trials(batch: JournalBatch, host: str) -> dict[str, Any] | None:
+    return trials_for_guard(host, batch.details["run_id"]) if batch.members[host].details["has_trials"] else None
+
+
 def _guarded_steps(modules: NodeModules, demands: Demands) -> dict[str, Options]:
     """Return the options of the modules, between those of the two steps that set sysctls."""
     record, options = modules.record, modules.judged_options(demands)
@@ -179,10 +183,10 @@ def _guard_options(modules: NodeModules, run_id: str, arguments: Mapping[str, An
 
 
 def _run_steps(modules: NodeModules, steps: Mapping[str, Options], results: _Results,
-               plans: Mapping[str, str] | None = None) -> dict[str, Any]:
+               plans: Mapping[str, str] | None = None, own_trials: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Put the result of each step into ``results``. Return the failure of a step, if there is one."""
     is_check = bool(task_of(modules.action).check_mode)
-    pending = modules.steps.write(steps, is_check, plans)
+    pending = modules.steps.write(steps, is_check, plans, own_trials)
     if GUARD in steps:
         results[GUARD] = noting_guard(modules.host, steps[GUARD].values, is_check, lambda: next(pending)[1])
     for step, result in pending:

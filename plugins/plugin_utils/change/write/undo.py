@@ -47,7 +47,8 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, 
     modules.record.save()
     result = modules.guard({"state": "rolled_back", **arguments}) if arguments else {}
     enter(JournalStep.UNDO, modules.host, StepStatus.FAILED if result.get("failed") else StepStatus.PASSED,
-          rollback={key: result[key] for key in ("failed", "msg", "is_confirmed", "not_restored") if key in result},
+          rollback={key: result[key] for key in ("failed", "msg", "is_confirmed", "not_restored", "reason")
+                    if key in result},
           has_timed_out=modules.host in TIMED_OUT)
     return {key: value for key, value in result.items() if key in ("changed", "diff", "warnings")}
 

@@ -50,6 +50,10 @@ class SenderTrials(NamedTuple):
     is_only_probe: bool = False
     #: The names of its source pods by address.
     pod_names: Mapping[str, str] = {}
+    #: For a writer: its floating IPs before and after the write, or None if they are unknown.
+    floating_ips: Sequence[str] | None = None
+    #: For a writer: see ``OwnTrials``.
+    independent: Sequence[int] = ()
 
     @property
     def name(self) -> str:

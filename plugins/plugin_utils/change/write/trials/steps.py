@@ -12,11 +12,12 @@ from typing import Any
 import ansible.constants as C
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
+from .....module_utils.agent.commit_confirm.own_trials import OwnTrials
 from .....module_utils.cluster.file import ClusterFileError
 from .....module_utils.cluster.lenient import value_at
 from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.results import as_json, from_json
-from .....module_utils.expectations.trials.decision import without_ended_pods
+from .....module_utils.expectations.trials.decision import failing_services, without_ended_pods
 from .....module_utils.expectations.trials.records import (
     EntryTargets,
     ExpectedTrial,
@@ -49,6 +50,7 @@ from ...pin.window import Window
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
 from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch
+from .independent import with_independent_trials
 from .results import effect_of_rollback, why_not_confirmed, why_not_writable, with_earlier_results
 from .traced import entries_with_new_source, unchanged_entries
 from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
@@ -70,7 +72,8 @@ def try_before(modules: NodeModules, window: Window, record: HostChanges, second
                      with_new_source=entries_with_new_source(paths))
     sender = SenderTrials(SenderKind.WRITER, str(modules.host), order,
                           request=plain(modules.expectation_request(sent) or {}),
-                          is_only_probe=window.is_strict and not (window.probes or window.probe_tasks))
+                          is_only_probe=window.is_strict and not (window.probes or window.probe_tasks),
+                          floating_ips=[*outlook.before.get(FLOATING_IPS, ()), *held] if outlook else None)
     sender = run_phase(modules.action, modules.variables, sender, TrialPhase.BEFORE)
     sender.save()
     return sender.error
@@ -93,7 +96,10 @@ def _pools(record: HostChanges) -> list[str]:
 
 
 def choose_senders(action: Any, variables: Variables) -> list[str]:
-    """Give the controller and a few other hosts their orders. Return the hosts, with "" for the controller."""
+    """Give the controller and a few other hosts their orders. Return the hosts, with "" for the controller.
+
+    The hosts of the batch learn which trials they may judge alone.
+    """
     writers = senders_of_batch()
     if not writers:
         return []
@@ -103,9 +109,31 @@ def choose_senders(action: Any, variables: Variables) -> list[str]:
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
                for host, order in orders_of_witnesses(orders, others).items()]
     controller = controller_for(action, variables, orders)
-    for sender in (*senders, controller):
+    for sender in (*with_independent_trials(writers), *senders, controller):
         sender.save()
     return [sender.host for sender in (controller, *senders) if sender.order.entries and not sender.error]
+
+
+def trials_for_guard(host: str, run_id: str) -> dict[str, Any] | None:
+    """Return the ``OwnTrials`` of a host of the batch; None if its write can break none."""
+    sender = read_sender(host)
+    if not _can_break(sender):
+        return None
+    return OwnTrials(run_id, sender.name, sender.pod_names, sender.order, sender.independent).as_data()
+
+
+def _can_break(sender: SenderTrials) -> bool:
+    return any(trial.has_worked or trial.target.is_at_new_node for trial in sender.order.trials)
+
+
+def _guard_of(sender: SenderTrials, phase: str, variables: Variables) -> dict[str, Any]:
+    """Return the arguments with which a phase shares its results with the guard of its node, if it does."""
+    if (sender.kind, phase) != (SenderKind.WRITER, TrialPhase.AFTER) or not _can_break(sender):
+        return {}
+    batch = JournalBatch(current_entries())
+    details = batch.members[sender.host].details
+    return {"run_id": batch.details["run_id"], "state_dir": variables.read("node_state_dir"),
+            "has_probes": details["checks"] > details["has_trials"]}
 
 
 def controller_for(action: Any, variables: Variables, orders: Sequence[TrialSet]) -> SenderTrials:
@@ -192,7 +220,7 @@ def run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: st
         request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
         try:
             result = _on_node(action, variables, order=as_json(sender.order), phase=plain(phase),
-                              expectations=request or None)
+                              expectations=request or None, **_guard_of(sender, phase, variables))
             order = TrialSet(*from_json(plain(result["order"])))
         except AnsibleError as error:
             return sender._replace(error=plain(error.message))
@@ -233,14 +261,12 @@ def problem_after_write(action: Any, variables: Variables) -> str:
     """Return why no host of the batch may be confirmed; empty if all may."""
     def decide() -> str:
         senders = senders_of_batch()
-        services = sorted({trial.target.service for sender in senders for trial in sender.order.trials
-                           if trial.is_broken and trial.target.service})
-        if services:
-            writers = {sender.host: sender.request for sender in senders if sender.kind == SenderKind.WRITER}
-            request, endpoints = writers.get(variables.raw["inventory_hostname"]) or writers[min(writers)], None
+        if services := failing_services(sender.order for sender in senders):
+            endpoints = None
             # If the follower cannot say what the cluster has now, each failure counts.
             with suppress(AnsibleError):
-                endpoints = plain(_on_node(action, variables, services=services, expectations=request)["endpoints"])
+                endpoints = plain(_on_node(action, variables, services=services,
+                                           state_dir=variables.read("node_state_dir"))["endpoints"])
             for sender in senders:
                 sender._replace(order=without_ended_pods(sender.order, endpoints)).save()
         return why_not_confirmed(senders_of_batch())
