@@ -15,20 +15,21 @@ from ..netfilter.kernel import process
 from ..netfilter.kernel.process_tree import open_files
 from ..state_dir import LOCK, StateDir, try_to_lock
 from ..stored.format import StateError
+from . import lock_carrier
 
 #: Seconds to wait for another program. The first run with a very large cluster takes long.
 WAIT = 60.0
 _RETRY_SECONDS = 0.05
 
-#: The descriptors of the locks that this process holds.
-_held: list[int] = []
+#: The descriptors of the locks that this process holds, each with that of its carrier if it has one.
+_held: dict[int, int | None] = {}
 
 
 class Purpose(IntEnum):
     """Why a process holds the lock.
 
-    The value is the position of the open lock file, which ``/proc`` shows. Unlike text in the file, it passes to
-    tools, cannot outlive its holder, and needs no space on the disk.
+    The value is the position of the open lock file, which ``/proc`` shows. Tools have it from ``lock_carrier.py``.
+    Unlike text in the file, it cannot outlive its holder, and needs no space on the disk.
     """
 
     #: The process is no program of the collection, or one of a release before 0.3.0.
@@ -53,37 +54,46 @@ def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
     change ``lock_time``. The block gets the ``lock_time`` that the previous holder has left.
     """
     handle = _acquire(state_dir, wait, while_waiting)
-    _held.append(handle)
     try:
+        carrier = _held[handle] = lock_carrier.create(handle, Purpose.OTHER)
         previous = lock_time(state_dir)
         if holder is not None:
             # The text is only informative. A full or read-only disk must not prevent a rollback.
             with contextlib.suppress(OSError), open(state_dir.file(LOCK), "w", encoding="utf-8") as file:
                 file.write(f"{holder} (pid {os.getpid()})\n")
-        with process.inherited_by_tools(handle):
+        with process.inherited_by_tools(handle if carrier is None else carrier):
             yield previous
     finally:
-        _held.remove(handle)
+        if (carrier := _held.pop(handle, None)) is not None:
+            os.close(carrier)
         os.close(handle)
 
 
 def declare(purpose: Purpose) -> None:
     """Show to other programs why this process holds the lock, if it does."""
-    for handle in _held:
+    for handle, carrier in _held.items():
         os.lseek(handle, purpose, os.SEEK_SET)
+        if carrier is not None:
+            lock_carrier.label(carrier, handle, purpose)
 
 
 def purpose_of(pid: int, path: str) -> Purpose | None:
     """Return why a process holds the lock file ``path``. None if it does not, also if it only waits for it."""
     for descriptor, target in open_files(pid).items():
+        if target.startswith("socket:") and (number := lock_carrier.read_label(f"/proc/{pid}/fd/{descriptor}", path)):
+            return _purpose(number)
         # The process may see the file in another directory. Look at no other files: their file system may hang.
         if os.path.basename(target) != LOCK:
             continue
         with contextlib.suppress(OSError), open(f"/proc/{pid}/fdinfo/{descriptor}", encoding="utf-8") as file:
             fields = {name: value for name, _colon, value in (line.partition(":") for line in file)}
             if "FLOCK" in fields.get("lock", "") and os.path.samefile(f"/proc/{pid}/fd/{descriptor}", path):
-                return next((purpose for purpose in Purpose if purpose == int(fields["pos"])), Purpose.UNKNOWN)
+                return _purpose(int(fields["pos"]))
     return None
+
+
+def _purpose(number: int) -> Purpose:
+    return next((purpose for purpose in Purpose if purpose == number), Purpose.UNKNOWN)
 
 
 def holder_name(state_dir: StateDir) -> str:

@@ -1,18 +1,21 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The lock of the state directory, if its file is removed or cannot be written."""
+"""The lock of the state directory, if its file is removed or cannot be written, and in the tools of its holder."""
 
 from __future__ import annotations
 
 import os
 import shutil
+import signal
+import sys
 import threading
 from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import lock
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, Purpose, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from support.harness.waiting import wait_until
 
@@ -48,6 +51,36 @@ def _opened_twice(state: StateDir) -> bool:
         except OSError:
             continue
     return paths.count(state.file("lock")) > 1
+
+
+#: Closes the regular files that it has inherited, as SELinux does. Its child stays, and it prints the id of that.
+CONFINED_TOOL = """
+import os, time
+for descriptor in os.listdir("/proc/self/fd"):
+    if os.path.isfile(f"/proc/self/fd/{descriptor}") and int(descriptor) > 2:
+        os.close(int(descriptor))
+if child := os.fork():
+    print(child)
+else:
+    time.sleep(100)
+"""
+
+
+def test_a_tool_that_may_not_have_the_lock_file_keeps_the_lock(tmp_path: Path) -> None:
+    state, other = StateDir(str(tmp_path / "state")), tmp_path / "lock"
+    other.touch()
+    with locked(state, "run"):
+        lock.declare(Purpose.GUARDED_WRITE)
+        tool = int(run_tool([sys.executable, "-ISc", CONFINED_TOOL]).stdout)
+    try:
+        with pytest.raises(LockedError), locked(state, "rollback", wait=0):
+            pass
+        assert lock.purpose_of(tool, state.file("lock")) is Purpose.GUARDED_WRITE
+        assert lock.purpose_of(tool, str(other)) is None
+    finally:
+        os.kill(tool, signal.SIGKILL)
+    with locked(state, "rollback", wait=30):
+        pass
 
 
 def test_the_lock_works_on_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,14 +11,13 @@ import os
 import shutil
 import signal
 import subprocess
-import tempfile
-import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
-from typing import IO, Any, NoReturn
+from typing import Any, NoReturn
 
 from ..errors import NetfilterError, ToolError
+from .tool_files import OutputPipe, ToolEnd, complete_input
 from .tool_limit import RunningTool, work_limit
 
 #: Directories to search after ``PATH``, which often has no sbin for unprivileged users.
@@ -48,7 +47,7 @@ class BorrowedTool(str):
 def inherited_by_tools(descriptor: int) -> Iterator[None]:
     """Let processes that are started meanwhile inherit a file descriptor.
 
-    With the descriptor of a lock file, the lock is held until the tools end, even if this process is killed.
+    If the descriptor keeps a lock, that is held until the tools end, even if this process is killed.
     """
     _inherited.append(descriptor)
     try:
@@ -71,16 +70,18 @@ def run_tool(argv: Sequence[str], text: str | None = None, limit: float | None =
     called about ten times a second, and can end the command with an exception.
     """
     try:
-        with _memory_file("input", text or "") as stdin, _memory_file("output") as stdout, \
-                _memory_file("errors") as errors:
-            start = partial(subprocess.Popen, argv, stdin=stdin, stdout=stdout, stderr=errors)
+        with complete_input(text or "") as stdin, contextlib.closing(OutputPipe()) as stdout, \
+                contextlib.closing(OutputPipe()) as errors:
+            # The tool keeps ignoring SIGPIPE, as Python does. So a warning does not end it if this process is gone.
+            start = partial(subprocess.Popen, argv, stdin=stdin, stdout=stdout.writing, stderr=errors.writing,
+                            restore_signals=False)
             child = (argv[0].launch(start) if isinstance(argv[0], BorrowedTool)
                      else start(env=dict(os.environ, LC_ALL="C", PATH=search_path()), pass_fds=_inherited))
             try:
-                _wait(child.pid, argv, stdout, text or "", limit, watch)
+                _wait(child.pid, argv, (stdout, errors), work_limit(text or "") if limit is None else limit, watch)
             finally:
                 child.poll()
-            result = subprocess.CompletedProcess(argv, child.returncode, _text_of(stdout), _text_of(errors))
+            result = subprocess.CompletedProcess(argv, child.returncode, stdout.text(), errors.text())
     except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         raise ToolError(f"{argv[0]} could not be run: {error}", argv) from None
     if result.returncode != 0:
@@ -90,44 +91,18 @@ def run_tool(argv: Sequence[str], text: str | None = None, limit: float | None =
     return result
 
 
-def _wait(pid: int, argv: Sequence[str], output: IO[bytes], text: str, limit: float | None,
+def _wait(pid: int, argv: Sequence[str], outputs: tuple[OutputPipe, OutputPipe], limit: float,
           watch: Callable[[], None] | None) -> None:
-    """Wait until a tool ends, or end it. Raises ``ToolTimeoutError``."""
-    started, has_ended = time.monotonic(), threading.Event()
-
-    def await_end() -> None:
-        # Leave the process in the table, so that its id is not used again while it may still be killed.
-        with contextlib.suppress(OSError):
-            os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
-        has_ended.set()
-
-    # Popen.wait polls if it has a timeout, and so would delay each call.
-    threading.Thread(target=await_end, daemon=True).start()
-    if has_ended.wait(_UNWATCHED_SECONDS):
-        return
-
-    tool = RunningTool(pid, argv, output, has_ended)
-    try:
-        tool.wait(started, work_limit(text) if limit is None else limit, watch)
-    finally:
-        tool.end()
-
-
-def _memory_file(name: str, text: str = "") -> IO[bytes]:
-    """Create a file in memory. For large inputs, it is faster than a pipe, which transfers only kilobytes at a time."""
-    # Portable builds of Python, such as those of conda, lack this function.
-    file = (os.fdopen(os.memfd_create(f"nodenet-{name}"), "w+b", buffering=0) if hasattr(os, "memfd_create")
-            else tempfile.TemporaryFile(buffering=0))  # noqa: SIM115
-    data = memoryview(text.encode("utf-8", "surrogateescape"))
-    while data:
-        data = data[file.write(data):]
-    file.seek(0)
-    return file
-
-
-def _text_of(file: IO[bytes]) -> str:
-    file.seek(0)
-    return file.read().decode("utf-8", "surrogateescape")
+    """Read the outputs of a tool until it ends, or end it. Raises ``ToolTimeoutError``."""
+    started = time.monotonic()
+    with contextlib.closing(ToolEnd(pid, outputs)) as end:
+        if end.wait(_UNWATCHED_SECONDS):
+            return
+        tool = RunningTool(pid, argv, outputs[0].writing, end)
+        try:
+            tool.wait(started, limit, watch)
+        finally:
+            tool.end()
 
 
 def start_detached(argv: Sequence[str], log: str) -> None:

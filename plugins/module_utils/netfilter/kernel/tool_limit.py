@@ -15,10 +15,10 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import IO
 
 from ..errors import ToolTimeoutError
 from .process_tree import Process, kill_tree, open_files, tree, wait_for_end
+from .tool_files import ToolEnd
 
 #: Seconds for which a tool may do nothing, in addition to its wait for the xtables lock.
 _IDLE_SECONDS = 20.0
@@ -54,19 +54,19 @@ def work_limit(text: str) -> float:
 
 
 class RunningTool:
-    """A tool with its children. ``has_ended`` is set when its first process ends. The caller reaps that."""
+    """A tool with its children. ``output``: a descriptor of the pipe that is its standard output."""
 
-    def __init__(self, pid: int, argv: Sequence[str], output: IO[bytes], has_ended: threading.Event) -> None:
-        self._pid, self._argv, self._output, self._has_ended = pid, argv, output, has_ended
+    def __init__(self, pid: int, argv: Sequence[str], output: int, end: ToolEnd) -> None:
+        self._pid, self._argv, self._output, self._end = pid, argv, output, end
 
     def end(self) -> None:
         """Kill the tool if it still runs."""
-        if not self._has_ended.is_set():
+        if not self._end.wait(0):
             killed = kill_tree(self._is_part)
             with suppress(OSError):
                 os.kill(self._pid, signal.SIGKILL)
             wait_for_end(killed, _EXIT_SECONDS)
-            self._has_ended.wait(_LOOK_SECONDS)
+            self._end.wait(_LOOK_SECONDS)
 
     def wait(self, started: float, limit: float, watch: Callable[[], None] | None) -> None:
         """Wait until the tool ends. Raises ``ToolTimeoutError``, and what ``watch`` raises."""
@@ -91,20 +91,19 @@ class RunningTool:
 
     def _ends_within(self, seconds: float, watch: Callable[[], None] | None) -> bool:
         if watch is None:
-            return self._has_ended.wait(seconds)
+            return self._end.wait(seconds)
         for _call in range(max(1, round(seconds / _WATCH_SECONDS))):
             watch()
-            if self._has_ended.wait(_WATCH_SECONDS):
+            if self._end.wait(_WATCH_SECONDS):
                 return True
         return False
 
     def _is_part(self, process: Process) -> bool:
         """A child that has lost its parent still writes to the tool's output."""
         with suppress(OSError):
+            # Unlike stat, readlink cannot hang on the file system of another process's output.
             return process.pid == self._pid or (
-                # Unlike stat, readlink cannot hang on the file system of another process's output.
-                os.readlink(f"/proc/{process.pid}/fd/1") == os.readlink(f"/proc/self/fd/{self._output.fileno()}")
-                and os.path.samestat(os.stat(f"/proc/{process.pid}/fd/1"), os.fstat(self._output.fileno())))
+                os.readlink(f"/proc/{process.pid}/fd/1") == f"pipe:[{os.fstat(self._output).st_ino}]")
         return False
 
     def _error(self, what: str, is_idle: bool) -> ToolTimeoutError:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolTimeoutError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process_tree, tool_limit
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process_tree, tool_files, tool_limit
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import read_process
 
@@ -28,6 +28,28 @@ def short_limit(monkeypatch):
 def test_tools_run_with_a_python_that_has_no_memory_files(monkeypatch):
     monkeypatch.delattr(os, "memfd_create", raising=False)
     assert run_tool(["cat"], "rules\n").stdout == "rules\n"
+
+
+def test_the_standard_files_are_pipes():
+    """SELinux replaces files in memory with the null device."""
+    assert run_tool(["stat", "-Lc", "%F", *(f"/proc/self/fd/{n}" for n in range(3))], "rules\n").stdout == "fifo\n" * 3
+
+
+@pytest.mark.parametrize(("folder", "file"), [("/tmp", "/tmp/"), ("/nonexistent", "/memfd:")])
+def test_an_input_that_fits_no_pipe_is_a_file(monkeypatch, folder, file):
+    if file == "/memfd:" and not hasattr(os, "memfd_create"):
+        pytest.skip("this Python has no files in memory")
+    monkeypatch.setattr(tool_files, "_F_SETPIPE_SZ", -1)
+    monkeypatch.setattr(tool_files, "_TEMPORARY", folder)
+    result = run_tool(["sh", "-c", "readlink /proc/self/fd/0 >&2; cat"], "rules\n" * 100_000)
+    assert result.stderr.startswith(file)
+    assert result.stdout == "rules\n" * 100_000
+
+
+def test_both_outputs_can_be_larger_than_a_pipe():
+    text = "".join(f"{number} \udcff\n" for number in range(300_000))
+    result = run_tool(["tee", "/dev/stderr"], text)
+    assert result.stdout == result.stderr == text
 
 
 def has_ended(pid):
