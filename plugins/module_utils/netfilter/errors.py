@@ -75,6 +75,14 @@ class ToolTimeoutError(ToolError):
         self.is_idle = is_idle
 
 
+class SilentToolError(ToolError):
+    """A command succeeded without the output that it must have. ``expected``: what it must print."""
+
+    def __init__(self, argv: Sequence[str], expected: str) -> None:
+        super().__init__(f"{' '.join(argv)} has printed nothing instead of {expected}. Check whether a wrapper "
+                         "discards its output, or whether SELinux or AppArmor has logged a denial for it", argv, 0)
+
+
 class FlowError(NetfilterError):
     """The kernel's connection tracking table could not be read or changed."""
 

@@ -11,12 +11,12 @@ from contextlib import ExitStack, suppress
 from typing import NamedTuple, TypeVar
 
 from ..netfilter.errors import NetfilterError
-from ..netfilter.kernel.backend import legacy_tables
 from ..netfilter.kernel.interfaces import local_addresses
 from ..netfilter.kernel.namespaces import run_in
 from ..netfilter.kernel.nft import nft_tables
 from ..netfilter.kernel.pod_namespaces import find_namespaces
 from ..netfilter.kernel.rtnetlink import read_network
+from ..netfilter.kernel.table_names import legacy_tables
 from ..netfilter.model import FAMILIES
 from ..trace.model.ranges import contains, union
 from ..trace.model.values import address_number, network_ranges

@@ -15,10 +15,11 @@ from typing import Any
 
 from ..kube_proxy.iptables.read_options import accepts_localhost
 from ..netfilter.errors import BackendError
-from ..netfilter.kernel.backend import find_tools, legacy_tables
+from ..netfilter.kernel.backend import find_tools
 from ..netfilter.kernel.iptables import LEGACY, NFT
 from ..netfilter.kernel.native_rules import has_chain
 from ..netfilter.kernel.nft import nft_tables
+from ..netfilter.kernel.table_names import legacy_tables
 from ..netfilter.model import IPV4
 
 #: When the module runs: without a task that writes rules, or before or after one.

@@ -9,7 +9,7 @@ import contextlib
 import os
 from collections.abc import Sequence
 
-from ..netfilter.errors import ToolError, ToolTimeoutError
+from ..netfilter.errors import SilentToolError, ToolError, ToolTimeoutError
 from ..netfilter.kernel.process import find_tool, run_tool
 from ..state_dir import read_text
 from .changes import SystemChanges
@@ -105,6 +105,8 @@ def _is_enabled(name: str) -> bool:
 
 def _active_state(name: str) -> str:
     lines = _systemctl("show", "--property=ActiveState", name).splitlines()
+    if not lines:
+        raise SilentToolError(["systemctl", "show", name], "the state of the unit")
     return next((line.partition("=")[2] for line in lines if line.startswith("ActiveState=")), "")
 
 

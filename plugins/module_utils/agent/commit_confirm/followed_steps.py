@@ -165,7 +165,7 @@ def _run(configuration: Configuration, objects: Sequence[Any] | None, is_check: 
     module = MODULES[configuration.module]
     # The caller has decided which rules stay with kube-proxy or Felix.
     options = replace(configuration.options_for_rerun(module.options), takeover=True, check_mode=is_check,
-                      diff_limit=diff_limit)
+                      diff_limit=diff_limit, verify=True)
     context = RunContext(options, module.tables, applied_backends=configuration.backends())
     context.with_traffic = False
     return run(context, partial(module.build, options, objects, context))

@@ -22,6 +22,7 @@ from ..rules.save_format import Dump
 from .iptables import BACKENDS, NFT, Iptables, base_name, tool_version
 from .native_rules import CHAIN_PREFIXES
 from .process import find_tool
+from .table_names import legacy_tables
 
 #: The value of the option ``backend`` that asks for detection.
 AUTO = "auto"
@@ -39,8 +40,6 @@ _HOW_TO_MOVE = ("run metal.nodenet.remove, let all programs use the same backend
 
 #: See :func:`merge_backends`.
 LEGACY_SUFFIX = " (legacy)"
-
-_TABLE_NAMES_FILE = {"ipv4": "/proc/thread-self/net/ip_tables_names", "ipv6": "/proc/thread-self/net/ip6_tables_names"}
 
 
 class CurrentRules(NamedTuple):
@@ -174,15 +173,6 @@ def merge_backends(dumps: Mapping[str, Dump]) -> Tables:
         found = dumps[backend].tables
         tables.update({name + LEGACY_SUFFIX if name in tables else name: table for name, table in found.items()})
     return tables
-
-
-def legacy_tables(family: str) -> list[str]:
-    """Return the tables that the legacy backend has. Reading any other would create it in the kernel."""
-    try:
-        with open(_TABLE_NAMES_FILE[family], encoding="ascii") as names:
-            return names.read().split()
-    except OSError:
-        return []
 
 
 def _both_in_use(family: str, dumps: Mapping[str, Dump]) -> str:

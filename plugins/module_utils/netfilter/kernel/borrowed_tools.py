@@ -15,12 +15,13 @@ from functools import cached_property
 from ..errors import BackendError, ToolError
 from ..nftables.model import NFT_FAMILIES
 from ..nftables.protocol_names import with_protocol_names
-from .backend import IptablesTools, find_tools, legacy_tables
+from .backend import IptablesTools, find_tools
 from .ipset import Ipset
 from .iptables import BACKENDS, LEGACY, Iptables, base_name, tool_version
 from .nft import OLDEST_NFT, Nft, nft_tables
 from .process import find_tool
 from .programs import PROXY_PROGRAMS, OtherProgram, is_in_pod
+from .table_names import legacy_tables
 from .tool_sources import ToolSource, tool_sources
 
 _TABLES = ("raw", "mangle", "nat", "filter")

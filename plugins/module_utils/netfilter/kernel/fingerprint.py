@@ -13,9 +13,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from ..model import IPV4
-from .backend import legacy_tables
 from .iptables import LEGACY, NFT, Iptables
 from .netlink import nft_generation
+from .table_names import legacy_tables
 
 # Constant of asm-generic/socket.h: a number that no other network namespace has until the next reboot.
 _SO_NETNS_COOKIE = 71

@@ -4,6 +4,7 @@
 """Run the ``ipset`` command.
 
 Only the requested sets are listed. Listing all would fail if a foreign set has a type that the command does not know.
+If the command prints no set at all, the kernel is asked whether there is none.
 """
 
 from __future__ import annotations
@@ -14,10 +15,11 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
 from ...messages import short_repr
-from ..errors import SaveFormatError, ToolError, ToolTimeoutError
+from ..errors import SaveFormatError, SilentToolError, ToolError, ToolTimeoutError
 from ..model import NOMATCH, CurrentSet
 from .process import find_tool, run_tool
 from .set_revisions import PORTABLE_REVISIONS, create_portable_set, newest_revision
+from .without_commands import sets_in_kernel
 
 _ERROR_LINE = re.compile(r"[Ee]rror in line (\d+)")
 _MAXELEM = re.compile(r"\bmaxelem ([0-9]{1,10})\b")
@@ -62,7 +64,7 @@ class Ipset:
         if self._path is None:
             return {}
         try:
-            return parse_save(self._run(["save"]))
+            return parse_save(self._run(["save"])) or self._read_each(sets_in_kernel(), self._read_set)
         except ToolTimeoutError:
             raise
         except (ToolError, SaveFormatError):
@@ -71,12 +73,12 @@ class Ipset:
 
     def names(self) -> list[str]:
         """Return the names of all sets. Raises ``ToolError``."""
-        return self._run(["list", "-name"]).split()
+        return self._run(["list", "-name"]).split() or list(sets_in_kernel())
 
     def read_one(self, name: str) -> CurrentSet | None:
         """Return what :meth:`read_all` has for one of these names."""
         try:
-            return parse_save(self._run(["save", name])).get(name)
+            return parse_save(self._print_set("save", name)).get(name)
         except ToolTimeoutError:
             raise
         except (ToolError, SaveFormatError):
@@ -147,11 +149,17 @@ class Ipset:
 
     def _read_set(self, name: str) -> CurrentSet:
         try:
-            return parse_list(self._run(["list", name]))
+            return parse_list(self._print_set("list", name))
         except ToolError as error:
             if _UNREADABLE in error.stderr:
                 return CurrentSet("", "", 0, frozenset(), unreadable=error.stderr)
             raise
+
+    def _print_set(self, command: str, name: str) -> str:
+        text = self._run([command, name])
+        if not text.strip():
+            raise SilentToolError([self._path or "ipset", command, name], "the set or an error")
+        return text
 
     def _run(self, arguments: Sequence[str], text: str | None = None) -> str:
         argv = [self._path or "ipset", *arguments]

@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Run the iptables commands. All iptables processes are started here.
 
-A failed read is always an error and never treated as an empty state. If ``iptables-save`` cannot show a table because
-``nft`` has added a rule to it, the table is read chain by chain.
+A failed read is always an error and never treated as an empty state. Neither is a read without any output, unless the
+kernel confirms that there is nothing to print. If ``iptables-save`` cannot show a table because ``nft`` has added a
+rule to it, the table is read chain by chain.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import re
 from collections.abc import Sequence
 from functools import partial
 
-from ..errors import BusyError, LockError, SaveFormatError, ToolError, ToolTimeoutError
+from ..errors import BusyError, LockError, SaveFormatError, SilentToolError, ToolError, ToolTimeoutError
 from ..model import IPTABLES_TABLES, IPV4
 from ..nftables.model import NFT_FAMILIES
 from ..rules.save_format import Dump, chain_lines
@@ -35,6 +36,7 @@ from .native_text import corrected, rules_by_handle, with_placeholders
 from .netlink import is_dormant
 from .process import ToolResult, run_tool
 from .repetition import attempts
+from .table_names import legacy_tables, nft_tables_with_chains
 
 NFT = "nft"
 LEGACY = "legacy"
@@ -52,6 +54,8 @@ _LISTED_AT_ONCE = 500
 _VERSION = re.compile(r"v(\d+)\.(\d+)(?:\.(\d+))?")
 _SIMPLE_TARGETS = frozenset({"ACCEPT", "DROP", "RETURN", ""})
 _MAX_EXCERPT_LINES = 20
+#: How often ``iptables-save`` may print nothing. Another program can create the first table just after a read.
+_EMPTY_SAVES = 3
 
 
 class Iptables:
@@ -125,8 +129,7 @@ class Iptables:
         """Run ``iptables-save``. Return None if it cannot show a table that can be read chain by chain."""
         can_read_chains = self.backend == NFT and bool(self._restore)
         try:
-            result = (self._read([self._save, "-t", table], [table]) if table
-                      else self._read([self._save], IPTABLES_TABLES))
+            result = self._run_save(["-t", table], [table]) if table else self._run_save([], IPTABLES_TABLES)
         except ToolError as error:
             if can_read_chains and _NOT_SHOWN.search(error.stderr):
                 return None
@@ -135,6 +138,19 @@ class Iptables:
         if self.backend == NFT:
             dump = self._without_false_notices(dump)
         return None if can_read_chains and dump.native_tables else dump
+
+    def _run_save(self, options: Sequence[str], tables: Sequence[str]) -> ToolResult:
+        """Run ``iptables-save`` for these tables. It may print nothing only if the kernel has none of them."""
+        argv = [self._save, *options]
+        for _attempt in range(_EMPTY_SAVES):
+            result = self._read(argv, tables)
+            if result.stdout.strip() or _INCOMPATIBLE.search(result.stderr):
+                return result
+            existing = (nft_tables_with_chains(self.family, tables) if self.backend == NFT
+                        else legacy_tables(self.family))
+            if not existing:
+                return result
+        raise SilentToolError(argv, f"table {existing[0]}, which the kernel has")
 
     def _without_false_notices(self, dump: Dump) -> Dump:
         """Remove the notices about native base chains that the kernel does not have.
@@ -205,18 +221,27 @@ class Iptables:
         argv = [self._iptables or base_name(self.family), "-w", str(self._lock_timeout), "-t", table, "-S", chain,
                 *position]
         try:
-            lines = self._read(argv, [table], [chain]).stdout.split("\n")
+            listing = self._read(argv, [table], [chain]).stdout
         except ToolError as error:
             if not _NOT_SHOWN.search(error.stderr):
                 raise
             return self._read_from_kernel(table, chain) if self.backend == NFT else None
+        if not listing.strip():
+            if not position:
+                raise SilentToolError(argv, f"chain {chain} or an error")
+            # The chain may be empty. A listing of all its rules begins with its name.
+            return [] if self._is_empty_in_kernel(table, chain) else self._list(table, chain)
         start = f"-A {chain} "
-        rules = [line[len(start):] for line in lines if line.startswith(start)]
+        rules = [line[len(start):] for line in listing.split("\n") if line.startswith(start)]
         is_suspect = (table, chain) in self._not_shown or not chain.startswith(CHAIN_PREFIXES)
         if self.backend == NFT and is_suspect and not position and has_native_rule(
                 self.family, table, chain, self.version):
             return corrected(self.family, table, chain, rules, self.version)
         return rules
+
+    def _is_empty_in_kernel(self, table: str, chain: str) -> bool:
+        """Return True if the kernel confirms that a chain exists without rules. That is faster than a command."""
+        return self.backend == NFT and self._read_from_kernel(table, chain) == []
 
     def _read_from_kernel(self, table: str, chain: str) -> list[str] | None:
         rules = list(rules_by_handle(self.family, table, chain).values())
@@ -269,7 +294,11 @@ def _read_legacy(argv: Sequence[str], text: str | None) -> ToolResult:
 
 def tool_version(*command: str) -> tuple[str, tuple[int, ...]]:
     """Return backend and version of an ``iptables-save`` command, such as ``("nft", (1, 8, 9))``."""
-    return parse_version(run_tool([*command, "--version"]).stdout)
+    argv = [*command, "--version"]
+    text = run_tool(argv).stdout
+    if not text.strip():
+        raise SilentToolError(argv, "its version")
+    return parse_version(text)
 
 
 def parse_version(text: str) -> tuple[str, tuple[int, ...]]:

@@ -17,10 +17,10 @@ from typing import NamedTuple
 
 from ..model import FAMILIES
 from ..sockets import Listener, PodSockets
-from .backend import legacy_tables
 from .namespaces import in_pods, pids_by_namespace, pod_uid
 from .netlink import NETLINK_ROUTE, Netlink, attributes
 from .nft import nft_tables
+from .table_names import legacy_tables
 
 #: The sockets of a namespace with more listeners are unknown, and so are those of the pods that come after this time.
 _MOST_OF_POD, _MOST_OF_NODE, _SECONDS = 500, 10_000, 10

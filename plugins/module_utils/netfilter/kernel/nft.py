@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from ..errors import BackendError, NetfilterError, PlanError, ToolError
+from ..errors import BackendError, NetfilterError, PlanError, SilentToolError, ToolError
 from . import nf_tables as nf
 from .busy import contention
 from .busy.scope import CopyError, Scope
@@ -63,9 +63,9 @@ class Nft:
         ``chain``: list only this chain of it.
         """
         words = ["chain", family, name, chain] if chain else ["table", family, name]
+        argv = [self._path, "list", *words]
         try:
-            return contention.read([self._path, "list", *words], None,
-                                   [Scope(family, name, [chain] if chain else None)]).stdout
+            listing = contention.read(argv, None, [Scope(family, name, [chain] if chain else None)]).stdout
         except ToolError as error:
             if _NO_TABLE in error.stderr and error.rc != _NOT_LOADED:
                 return None
@@ -74,6 +74,9 @@ class Nft:
                            "version of nft that wrote it")
                 raise ToolError(message, error.argv, error.rc, error.stderr) from None
             raise
+        if not listing.strip():
+            raise SilentToolError(argv, f"the {words[0]} or an error")
+        return listing
 
     def run(self, script: str, warn: Callable[[str], None] | None = None) -> None:
         """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed.

@@ -13,11 +13,12 @@ from collections.abc import Iterator, Sequence
 from ..errors import BackendError, NetfilterError
 from ..model import IPTABLES_TABLES, CurrentSet
 from ..rules.save_format import Dump, chain_lines
-from .backend import IptablesTools, legacy_tables
+from .backend import IptablesTools
 from .iptables import BACKENDS, NFT, Iptables, base_name
 from .native_rules import CHAIN_PREFIXES, chain_policies
 from .native_text import rules_by_handle
 from .netlink import NETLINK_NETFILTER, Netlink, attribute, attributes, name_attribute, text_of
+from .table_names import legacy_tables
 
 #: No supported distribution has an older iptables. All since this one get the same rules.
 _PACKAGED_VERSION = (1, 8, 0)

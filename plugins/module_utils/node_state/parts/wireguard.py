@@ -95,6 +95,8 @@ def _read(node: NodeState) -> dict[str, list[Any]] | None:
         devices = _parse(run_tool(["env", "WG_HIDE_KEYS=always", "WG_COLOR_MODE=never", tool, "show"]).stdout, [])
     except (NetfilterError, InputError):
         return None
+    if not devices and any(link.kind == "wireguard" for link in node.read(NETWORK).links.values()):
+        return None
     # It also lists the links in user space of other namespaces.
     return {name: device for name, device in devices.items() if name in node.read(NETWORK).links}
 

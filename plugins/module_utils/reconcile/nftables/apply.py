@@ -88,8 +88,10 @@ class TableTool:
 
         A large table is read only if another program has changed nftables since it was read before.
         """
-        if desired is not None and len(desired.chains) > _LARGE and self.is_untouched(current_generation()):
-            return
+        if desired is None or len(desired.chains) <= _LARGE or not self.is_untouched(current_generation()):
+            self._read_back(desired)
+
+    def _read_back(self, desired: NftTable | None) -> None:
         remaining = self.plan(self.read(), desired)
         if remaining:
             names = [*(one.name for one in remaining.chains), *(one.name for one in remaining.sets)]
@@ -105,11 +107,11 @@ class TableTool:
         return None if generation is None else generation - self.nft.transactions
 
     def restore(self, before: NftTable | None, notes: list[str]) -> list[str]:
-        """Change the table back to an earlier state. Return its label if it differed."""
+        """Change the table back to an earlier state, and read it again. Return its label if it differed."""
         back = self.plan(self.read(), before)
         if back:
             self.write(back, warn=notes.append)
-            self.verify(before)
+            self._read_back(before)
         self.delete_unused_chains(back)
         return [self.label] if back or self.unused_chains(back) else []
 
