@@ -11,7 +11,8 @@ HEAL_TIMER = "nodenet-heal.timer"
 #: The role ``follow`` writes this unit.
 FOLLOW_SERVICE = "nodenet-follow.service"
 
-#: The text of each unit, for ``str.format``.
+#: The text of each unit, for ``str.format``. With ``env`` first, the SELinux policy of the Red Hat family treats the
+#: agent as an ordinary service, and not as an init script.
 UNIT_TEXTS = {
     RESTORE: """\
 # Written by the role metal.nodenet.persistence.
@@ -22,13 +23,15 @@ Wants=network-online.target
 # Start after services that load or flush whole tables at boot, and before the kubelet starts pods.
 After=network-online.target firewalld.service ufw.service nftables.service netfilter-persistent.service iptables.service
 Before=kubelet.service
+Before=k3s.service k3s-agent.service rke2-server.service rke2-agent.service k0scontroller.service k0sworker.service
+Before=snap.microk8s.daemon-kubelite.service
 
 [Service]
 Type=oneshot
 TimeoutStartSec={timeout}s
 TimeoutStopSec=10s
 SyslogIdentifier=nodenet
-ExecStart={command} restore
+ExecStart=/usr/bin/env {command} restore
 
 [Install]
 WantedBy=multi-user.target
@@ -48,7 +51,7 @@ Type=oneshot
 TimeoutStartSec={timeout}s
 TimeoutStopSec=10s
 SyslogIdentifier=nodenet
-ExecStart={command} heal
+ExecStart=/usr/bin/env {command} heal
 # Log the messages of the agent, but not each start and stop of this unit (every {interval} seconds).
 SyslogLevel=notice
 LogLevelMax=notice
