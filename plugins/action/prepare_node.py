@@ -39,6 +39,10 @@ from ..plugin_utils.common.variables.variable_values import check_defined, check
 #: The role ``node`` derives defaults of this role from these variables, with the filter ``default``.
 _OF_KUBE_NAT = ("kube_nat_layout", "kube_nat_mode", "kube_nat_nodeport_addresses", "kube_nat_localhost_nodeports")
 
+#: After each installation, needrestart would restart all services that use an outdated library, such as containerd.
+#: The first variable stops its hook in apt. With the second, any other call only lists them.
+_NO_RESTARTS = {"NEEDRESTART_SUSPEND": "1", "NEEDRESTART_MODE": "l"}
+
 _NO_GUARD = ("node_probe_expectations: this run has changed packages, sysctls or their files without a guard and "
              "without real connections. Only apply and the whole role node with the strategy linear protect sysctls")
 
@@ -194,6 +198,8 @@ class ActionModule(ActionBase):
         task.action = PACKAGE_ACTION
         task.args = {**module_defaults(self._task, self._templar, PACKAGE_ACTION), **options, "name": names,
                      "state": "present"}
+        environments = task.environment if isinstance(task.environment, list) else [task.environment or {}]
+        task.environment = [_NO_RESTARTS, *environments]
         with keeping_limit(self._connection):
             action = loaders.action_loader.get(task.action, task=task, connection=self._connection, loader=self._loader,
                                                play_context=self._play_context, templar=self._templar,

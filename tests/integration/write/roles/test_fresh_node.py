@@ -118,6 +118,7 @@ INSTALLER = """import os
 from ansible.module_utils.basic import AnsibleModule
 module = AnsibleModule({{"name": {{"type": "list", "elements": "str"}}, "state": {{}}}}, supports_check_mode=True)
 if not module.check_mode:
+    assert os.environ["NEEDRESTART_SUSPEND"], "needrestart would restart other services"
     os.remove("{marker}")
 module.exit_json(changed=True)
 """
@@ -186,6 +187,7 @@ def test_package_lists_are_updated_once_and_not_in_check_mode(nft_node: Node, tm
     settings = {"Dir::Etc": apt / "etc", "Dir::State": apt / "state", "Dir::State::status": apt / "state/status",
                 "Dir::Cache": apt / "cache", "Dir::Log": apt / "log", "APT::Sandbox::User": "root",
                 "APT::Update::Pre-Invoke::": f"echo >> {apt}/updates",
+                "DPkg::Post-Invoke::": f"echo $NEEDRESTART_SUSPEND $NEEDRESTART_MODE > {apt}/hook",
                 "Dir::Bin::dpkg": write_program(apt / "dpkg", f'#!/bin/sh\necho "$@" >> {apt}/calls\n')}
     (apt / "config").write_text("".join(f'{name} "{value}";\n' for name, value in settings.items()))
     python = write_program(apt / "python", f'#!/bin/sh\nAPT_CONFIG={apt}/config exec /usr/bin/python3 "$@"\n')
@@ -196,6 +198,7 @@ def test_package_lists_are_updated_once_and_not_in_check_mode(nft_node: Node, tm
     assert not (apt / "updates").exists()
     assert "installed nodenet-test" in fleet.role("prerequisites").ok().flat
     assert "test.deb" in (apt / "calls").read_text()
+    assert (apt / "hook").read_text() == "1 l\n"
     assert (apt / "updates").read_text() == "\n"
     fleet.role("prerequisites", prerequisites_packages=["misspelt"]).failed(
         "misspelt cannot be installed, also with apt-get update: No package matching")
