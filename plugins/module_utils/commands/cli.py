@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The command line of the node agent, which runs without Ansible.
 
-    python3 nodenet.pyz --state-dir DIR restore | heal | follow | roll-back --run ID [--wait] | status
+    python3 nodenet.pyz --state-dir DIR restore | heal | follow | roll-back --run ID [--wait] | status | check
     python3 nodenet.pyz trace DESTINATION [PORT] [--source ADDRESS] [--protocol NAME] [--saves PATH]
     python3 nodenet.pyz compare BEFORE AFTER [--address ADDRESS]
 
@@ -77,6 +77,7 @@ def _parser() -> argparse.ArgumentParser:
     compare.add_argument("after", help="the same for the other rules")
     compare.add_argument("--address", action="append", default=[], help="address of the node, for its node ports")
     commands.add_parser("status", help="print the guard and the stored configurations as JSON")
+    commands.add_parser("check", help="read the rules as a rollback does, and print what was found")
     return parser
 
 
@@ -87,6 +88,11 @@ def _run(options: argparse.Namespace) -> bool:
         from ..agent.commit_confirm.guard import status
 
         sys.stdout.write(json.dumps(status(state_dir), indent=2, sort_keys=True) + "\n")
+        return True
+    if options.command == "check":
+        from ..agent.commit_confirm.agent_check import answer
+
+        _print([answer(state_dir, log)])
         return True
     if options.command == "trace":
         from .packet_trace import trace_packet

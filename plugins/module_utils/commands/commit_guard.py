@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any
 
 from ..agent.commit_confirm import guard, history, later_changes, own_trials, rollback, writes
+from ..agent.commit_confirm.agent_check import check_guard
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
@@ -94,6 +95,7 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
             return {"changed": True}
         agent = install(state_dir, options.agent, options.agent_sha256)
         rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
+        check_guard(state_dir, agent)
         new = rollback.arm(state_dir, options.run, options.timeout, agent, options.controller, options.lock_timeout)
         return {"changed": True, "guard": new.as_result(state_dir)}
 

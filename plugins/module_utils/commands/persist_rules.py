@@ -11,8 +11,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..agent.commit_confirm.agent_check import AgentCheckError, check_once
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
+from ..netfilter.errors import NetfilterError
 from ..option_table import option
 from ..reconcile.owner import SERVICE_MODULE
 from ..state_dir import FOLLOW
@@ -105,6 +107,7 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
             f'{options.units}). Run "{command} restore" at boot, before the kubelet starts. Run it with "heal" instead '
             f"every {options.heal_interval} seconds")
         return
+    _check_agent(options, agent, warn)
     if not options.python:
         command = f"{UNIT_LAUNCHER} {command}"
     values = {"agent": agent, "command": command, "interval": options.heal_interval, "timeout": options.timeout}
@@ -121,6 +124,18 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
         units.change("restart", HEAL_TIMER)
     else:
         units.start(HEAL_TIMER)
+
+
+def _check_agent(options: PersistOptions, agent: str, warn: Callable[[str], None]) -> None:
+    """Warn if the units could not read the rules. With ``only_units``, the node may have another agent, or none."""
+    if options.check_mode or not node_agent.is_installed(options.directory, options.agent_sha256):
+        return
+    try:
+        check_once(options.directory, agent, options.python)
+    except AgentCheckError as error:
+        warn(f"the units cannot restore the rules after a reboot or a flush: {error}.")
+    except NetfilterError as error:
+        warn(f"whether the units can restore the rules after a reboot or a flush is unknown: {error}")
 
 
 def _forget(options: PersistOptions, units: SystemdUnits | None, changes: SystemChanges,

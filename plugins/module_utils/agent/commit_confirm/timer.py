@@ -13,12 +13,14 @@ import base64
 import contextlib
 import math
 import os
+import shlex
 import sys
 import time
+from collections.abc import Sequence
 
-from ...netfilter.errors import NetfilterError, ToolError
+from ...netfilter.errors import NetfilterError, ToolError, ToolTimeoutError
 from ...netfilter.kernel.process import find_tool, run_tool, start_detached
-from ...state_dir import LOG, StateDir, write_atomically
+from ...state_dir import AGENT, LOG, StateDir, read_text, write_atomically
 from ...stored.format import StateError
 from ..launcher import UNIT_LAUNCHER
 from .guard import ARMED, ArmedGuard
@@ -29,6 +31,8 @@ PROCESS = "process"
 _UNITS = "/etc/systemd/system"
 _BOOT_UNIT = "nodenet-guard.service"
 _WANTS = "multi-user.target.wants"
+#: Seconds between two looks at a unit that runs.
+_POLL_SECONDS = 0.1
 
 _BOOT_UNIT_TEXT = """\
 # Written by metal.nodenet.commit_guard. This unit exists only while a guard is armed.
@@ -39,15 +43,21 @@ RequiresMountsFor={state_dir}
 # After all services that may flush or load rules at boot.
 After=network-pre.target firewalld.service ufw.service nftables.service netfilter-persistent.service iptables.service
 Before=kubelet.service
+Before=k3s.service k3s-agent.service rke2-server.service rke2-agent.service k0scontroller.service k0sworker.service
+Before=snap.microk8s.daemon-kubelite.service
 
 [Service]
 Type=oneshot
 SyslogIdentifier=nodenet
-ExecStart={launcher} {python} {agent} --state-dir {state_dir} restore
+ExecStart=/usr/bin/env {launcher} {python} {agent} --state-dir {state_dir} restore
 
 [Install]
 WantedBy=multi-user.target
 """
+
+
+class AgentRunError(NetfilterError):
+    """The agent could not be started, or has not ended in time."""
 
 
 def available_timer() -> str:
@@ -63,20 +73,78 @@ def available_timer() -> str:
 
 def start(state_dir: StateDir, armed: ArmedGuard) -> None:
     """Have the node agent roll back at the deadline. Raises ``NetfilterError``."""
-    argv = [_python(), armed.agent, "--state-dir", state_dir.path, "roll-back", "--run", armed.run_id]
+    argv = [own_python(), armed.agent, "--state-dir", state_dir.path, "roll-back", "--run", armed.run_id]
     if armed.timer == SYSTEMD:
         _write_boot_unit(state_dir, armed.agent)
         remaining = max(armed.remaining, 0)
-        # After a reload, systemd 252 has a backslash before each $ and ; in the command of a transient unit.
-        script = base64.b64encode(f'exec {UNIT_LAUNCHER} "$@"\n'.encode()).decode()
         # The second trigger never comes earlier. It remains if systemd drops one whose time passes during a reload.
-        run_tool([find_tool("systemd-run") or "systemd-run", f"--unit={_unit(armed.run_id)}",
-                  f"--on-startup={_seconds_after_startup(remaining)}", f"--on-active={math.ceil(remaining)}",
-                  "--timer-property=AccuracySec=1s", "--property=Restart=on-failure",
-                  "--property=RestartSec=5s", "--property=SyslogIdentifier=nodenet", "--collect",
-                  f"--property=StandardInputData={script}", "/usr/bin/env", "/bin/sh", "-s", *argv])
+        options = [f"--on-startup={_seconds_after_startup(remaining)}", f"--on-active={math.ceil(remaining)}",
+                   "--timer-property=AccuracySec=1s", "--property=Restart=on-failure", "--property=RestartSec=5s"]
+        _start_unit(_unit(armed.run_id), options, f'exec {UNIT_LAUNCHER} "$@"\n', argv)
     else:
         start_detached([*argv, "--deadline", repr(armed.deadline)], state_dir.file(LOG))
+
+
+def run_now(state_dir: StateDir, timer: str, arguments: Sequence[str], seconds: float, python: str = "") -> str:
+    """Start the agent as a timer would, wait for its end, and return its output and messages.
+
+    ``arguments``: those of the interpreter. ``python``: the command of an interpreter to use in any case.
+    Raises ``AgentRunError``, and ``StateError`` if the state directory cannot be written.
+    """
+    argv = [*(python.split() or [own_python()]), *arguments]
+    if timer == SYSTEMD:
+        return _run_as_unit(state_dir, "" if python else UNIT_LAUNCHER, argv, seconds)
+    try:
+        done = run_tool(argv, limit=seconds)
+    except ToolError as error:
+        if error.stderr and not isinstance(error, ToolTimeoutError):
+            return error.stderr
+        raise AgentRunError(str(error)) from None
+    return f"{done.stderr}\n{done.stdout}"
+
+
+def _run_as_unit(state_dir: StateDir, launcher: str, argv: Sequence[str], seconds: float) -> str:
+    """Return the output of a transient service. The options ``--wait`` and ``--pipe`` would need D-Bus."""
+    name = f"check-{os.urandom(6).hex()}"
+    # The next installation of an agent removes a file with this prefix if this process is killed.
+    unit, output = _unit(name), (AGENT, f".new-{name}")
+    state_dir.write(b"", *output)
+    try:
+        _start_unit(unit, [f"--property=RuntimeMaxSec={math.ceil(seconds) + 10}", "--property=TimeoutStopSec=5s"],
+                    f'exec {launcher} "$@" >>{shlex.quote(state_dir.file(*output))} 2>&1\n', argv)
+        _wait_for_end(unit, seconds)
+        text = read_text(state_dir.file(*output))
+    except ToolError as error:
+        raise AgentRunError(str(error)) from None
+    finally:
+        with contextlib.suppress(StateError):
+            state_dir.remove(*output)
+    if not text:
+        raise AgentRunError(f"it has not started, was killed, or cannot write to {state_dir.path}. Read the output of "
+                            f"journalctl -u {unit}")
+    return text
+
+
+def _wait_for_end(unit: str, seconds: float) -> None:
+    """Wait until a service has ended. Raises ``ToolError``, and ``AgentRunError`` after it has killed the service."""
+    systemctl, deadline = find_tool("systemctl") or "systemctl", time.monotonic() + seconds
+    while run_tool([systemctl, "show", "--property=ActiveState", "--value", unit]).stdout.strip() in (
+            "activating", "active"):
+        if time.monotonic() >= deadline:
+            with contextlib.suppress(ToolError):
+                run_tool([systemctl, "kill", "--signal=KILL", unit])
+            raise AgentRunError(f"it has not ended within {seconds:.0f} seconds")
+        time.sleep(_POLL_SECONDS)
+
+
+def _start_unit(unit: str, options: Sequence[str], script: str, argv: Sequence[str]) -> None:
+    """Create a transient service that runs a shell script with these arguments. Raises ``ToolError``."""
+    # After a reload, systemd 252 has a backslash before each $ and ; in the command of a transient unit.
+    encoded = base64.b64encode(os.fsencode(script)).decode()
+    # With SELinux, a shell that systemd starts directly gets a domain whose tools are confined.
+    run_tool([find_tool("systemd-run") or "systemd-run", f"--unit={unit}", *options,
+              "--property=SyslogIdentifier=nodenet", "--collect", f"--property=StandardInputData={encoded}",
+              "/usr/bin/env", "/bin/sh", "-s", *argv])
 
 
 def stop(state_dir: StateDir, timer: str, run_id: str) -> None:
@@ -114,7 +182,8 @@ def _unit(run_id: str) -> str:
     return f"nodenet-guard-{run_id}"
 
 
-def _python() -> str:
+def own_python() -> str:
+    """Return the interpreter with which a timer starts the agent. Raises ``StateError``."""
     if not sys.executable:
         raise StateError("the path of the Python interpreter is unknown, so no timer can start the node agent")
     return sys.executable
@@ -122,7 +191,7 @@ def _python() -> str:
 
 def _write_boot_unit(state_dir: StateDir, agent: str) -> None:
     text = _BOOT_UNIT_TEXT.format(armed=_escape(state_dir.file(*ARMED)), state_dir=_escape(state_dir.path),
-                                  python=_escape(_python(), "the Python interpreter"), agent=_escape(agent),
+                                  python=_escape(own_python(), "the Python interpreter"), agent=_escape(agent),
                                   launcher=UNIT_LAUNCHER)
     folder = os.path.join(_UNITS, _WANTS)
     try:

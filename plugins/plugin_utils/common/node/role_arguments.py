@@ -55,6 +55,6 @@ def persist_arguments(given: Mapping[str, Any], variables: Variables, of_node: b
     # The role node passes node_state_dir. As for its modules, only an extra variable has precedence over that.
     if "persistence_state_dir" in variables.extra and arguments["state"] in ("present", "absent"):
         arguments["state_dir"] = variables.get("persistence_state_dir")
-    if arguments["state"] == "present" and not arguments["only_units"]:
+    if arguments["state"] == "present":
         arguments.update(agent_arguments())
     return arguments

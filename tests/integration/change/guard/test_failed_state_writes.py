@@ -16,7 +16,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import timer
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import agent_check, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import FleetRuns
@@ -124,6 +124,8 @@ ACTIONS = {
 @pytest.mark.parametrize("action", ["rollback", "apply", "failed probe", "no guard"])
 def test_the_result_is_what_the_node_has_and_a_flush_heals(tmp_path, monkeypatch, action, first, fault):
     monkeypatch.setattr(timer, "start", lambda *_arguments: None)
+    # Each round has a new state directory. Only the process of the agent is left out, not the record of its check.
+    monkeypatch.setattr(agent_check, "_problem", lambda *_arguments: "")
     for number in itertools.count(first, 2):
         shutil.rmtree(tmp_path / "state", ignore_errors=True)
         with node() as host:

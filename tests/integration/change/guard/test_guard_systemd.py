@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import timer
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import commit_guard
 from support.fakes.shims import Shims
 from support.harness.agent import Agent
 from support.samples.guarded import NEW, OLD, run
@@ -25,6 +26,8 @@ def units(tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> Path
         (shims.folder / name).chmod(0o755)
     monkeypatch.setattr(timer, "_UNITS", str(tmp_path / "units"))
     monkeypatch.setattr(timer, "available_timer", lambda: timer.SYSTEMD)
+    # These tools start no agent. test_agent_check.py has that check under a real systemd.
+    monkeypatch.setattr(commit_guard, "check_guard", lambda *_arguments: None)
     return tmp_path / "units"
 
 
@@ -39,12 +42,13 @@ def test_the_timer_and_the_boot_unit_exist_while_the_guard_is_armed(nft_agent: A
     # A reload of systemd would restart a timer that counts from its activation.
     [seconds] = re.findall(r" --on-startup=(\d+) ", started)
     assert before + 90 <= int(seconds) + 2 <= time.monotonic() + 91
-    for word in ("systemd-run --unit=nodenet-guard-run-1 ", "AccuracySec=1s ", "/agent/",
+    for word in ("systemd-run --unit=nodenet-guard-run-1 ", "AccuracySec=1s ", "/agent/", " /usr/bin/env /bin/sh -s ",
                  "roll-back --run run-1"):
         assert word in started
     text = (units / "nodenet-guard.service").read_text()
     assert f"ConditionPathExists={nft_agent.folder}/guard/armed.json\n" in text
-    assert "Before=kubelet.service\n" in text
+    assert "Before=kubelet.service\n" in text and "Before=k3s.service " in text
+    assert "ExecStart=/usr/bin/env /bin/sh " in text
     assert f"--state-dir {nft_agent.folder} restore\n" in text
     assert (units / "multi-user.target.wants/nodenet-guard.service").resolve() == units / "nodenet-guard.service"
     run(nft_agent, **NEW)
