@@ -108,8 +108,12 @@ LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
 FAILED_ATTEMPTS = Format("failed attempts")
 #: Version 2 adds ``command``, ``started``, ``guards`` and ``notes``, and ``ended`` is null while the command runs.
+#: Version 3 adds ``controller``, ``state_dir`` and ``python`` to the guards. In older files they are unknown.
 WRITE_RESULT = Format("result of a write", [
-    lambda old: {**old, "command": None, "started": None, "guards": None, "notes": []}], key="result_format")
+    lambda old: {**old, "command": None, "started": None, "guards": None, "notes": []},
+    lambda old: {**old, "guards": old["guards"] and [
+        {**guard, "controller": "", "state_dir": None, "python": None} for guard in old["guards"]]},
+], key="result_format")
 UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
 #: Version 3 lists the tables that have native rules.

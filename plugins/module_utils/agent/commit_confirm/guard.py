@@ -17,6 +17,7 @@ from ...stored.format import StateError
 from .. import last_applied
 from ..installed_agent import agent_path
 from ..last_applied import MODULE_ORDER, Configuration
+from ..launcher import lasting_python
 from ..lock import Purpose, declare
 from . import clock
 
@@ -204,7 +205,7 @@ def guard_of_other_run(path: str | None, own_run_id: str | None) -> dict[str, An
 
 
 def _agent_command(state_dir: StateDir, *words: str) -> str:
-    return shlex.join(["sudo", "python3", agent_path(state_dir), "--state-dir", state_dir.path, *words])
+    return shlex.join(["sudo", lasting_python(), agent_path(state_dir), "--state-dir", state_dir.path, *words])
 
 
 def why_not_armed(state_dir: StateDir, run_id: str) -> str:

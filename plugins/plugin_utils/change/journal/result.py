@@ -18,7 +18,7 @@ from ....module_utils.agent.commit_confirm.writes import has_undo
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from . import outcomes
-from .entries import JournalEntry, JournalStep
+from .entries import JournalEntry, JournalStep, StepStatus
 from .outcomes import Outcome
 from .permission import JournalBatch, first_stop, why_not
 from .progress import PLAYBOOK_WORK, HostProgress
@@ -103,6 +103,8 @@ class _Reader:
     def __init__(self) -> None:
         self._result = CommandResult()
         self._listed: dict[str, None] = {}
+        #: The hosts that have said which guard they have.
+        self._answered: set[str] = set()
         self._effect = ""
         self._has_succeeded = self._is_interrupted = False
 
@@ -124,6 +126,8 @@ class _Reader:
         elif host:
             self._result.handlers = self._result.handlers or details.get("handlers", {})
             self._result.hosts[host].add(entry)
+            if _tells_guards(entry):
+                self._answered.add(host)
 
     def _begin(self, details: Mapping[str, Any]) -> None:
         result = self._result
@@ -150,6 +154,9 @@ class _Reader:
                 result.outcomes[name] = _in_running_batch(host)
             elif host.is_seen or host.left or not self._has_succeeded:
                 result.outcomes[name] = self._outcome(name, host, stop if result.reason else {})
+        for guard in result.begin.get("earlier_guards", ()):
+            if guard["host"] not in self._answered and _may_remain(guard, result.outcomes.get(guard["host"])):
+                result.hosts[guard["host"]].guards.setdefault(guard["run_id"], guard)
         return result
 
     def _outcome(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
@@ -188,6 +195,25 @@ class _Reader:
                 outcomes.NOT_REACHED, "the run was refused before its turn")
         waiting = "the run has ended before its turn" if result.is_ended else "the run has not come to it yet"
         return Outcome(outcomes.NOT_REACHED, result.reason or waiting)
+
+
+def _tells_guards(entry: JournalEntry) -> bool:
+    """Return whether an entry shows that the command has read the guard of a node, or found none."""
+    if entry.step == JournalStep.GUARD:
+        return bool(entry.details["guard"]["deadline"]) if "guard" in entry.details else (
+            not entry.details.get("was_not_armed"))
+    return entry.step == JournalStep.LOOK and entry.status == StepStatus.PASSED
+
+
+def _may_remain(guard: Mapping[str, Any], outcome: Outcome | None) -> bool:
+    """Return whether the result keeps the guard that an earlier command has left on a host that has not answered."""
+    if outcome is None:
+        # Without a deadline, a host that has left the inventory would be named for ever.
+        return bool(guard["deadline"]) and not guard["is_due"]
+    if outcome.result == outcomes.UNREACHABLE:
+        # The clock of the node may differ from that of the controller.
+        return True
+    return outcome.result in (*outcomes.UNFINISHED, outcomes.NOT_REACHED) and not guard["is_due"]
 
 
 def _left_outcome(host: HostProgress) -> Outcome:

@@ -10,18 +10,26 @@ name it.
 from __future__ import annotations
 
 import getpass
+import json
 import os
 import platform
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
+from ....module_utils.agent.commit_confirm.guard import format_time
+from ....module_utils.stored.format import StateError
+from ....module_utils.stored.formats import WRITE_RESULT
 from ...common.node.running_guards import RUNNING_GUARDS
 from ...common.report.host_ranges import compact_hosts
+from ...common.runtime.python import USED_PYTHON
 from ...common.runtime.transfer import remote_state_dir
 from ..journal.entries import JournalStep, enter
+from ..journal.progress import HostProgress
 from ..journal.result import CommandResult
-from .commands import Reach, confirm_command, rollback_commands
+from .commands import Reach, confirm_command, console_command, rollback_commands
 
 
 def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
@@ -59,25 +67,78 @@ def note_guard(host: str, guard: Mapping[str, Any]) -> None:
     enter(JournalStep.GUARD, host, guard=guard)
 
 
+def saved_guards(result: CommandResult) -> list[dict[str, Any]]:
+    """Return the guards that are still armed, as ``result.json`` has them."""
+    return [{"host": host, "run_id": run_id, "expires": guard["deadline"] or None, "controller": guard["controller"],
+             "state_dir": guard["state_dir"] or None, "python": _python_of(host, guard)}
+            for host, progress in result.hosts.items() for run_id, guard in progress.guards.items()]
+
+
+def earlier_guards(path: str) -> list[dict[str, Any]]:
+    """Return the guards in the ``result.json`` of an earlier command; none if it cannot be read."""
+    now = format_time(time.time())
+    with suppress(OSError, ValueError, KeyError, TypeError, StateError), open(path, encoding="utf-8") as file:
+        return [{"host": saved["host"], "run_id": saved["run_id"], "deadline": saved["expires"] or "",
+                 "controller": saved["controller"], "state_dir": saved["state_dir"] or "", "python": saved["python"],
+                 "is_earlier": True, "is_due": bool(saved["expires"]) and saved["expires"] < now}
+                for saved in WRITE_RESULT.read(json.load(file), path)["guards"] or ()]
+    return []
+
+
+def _python_of(host: str, guard: Mapping[str, Any]) -> str | None:
+    return guard.get("python") or USED_PYTHON.get(host) or None
+
+
 def describe_guards(result: CommandResult) -> Iterator[str]:
     """Yield the lines for the guards that are still armed."""
     groups = defaultdict(list)
     for host, progress in sorted(result.hosts.items()):
         for guard in progress.guards.values():
-            groups[guard["run_id"], guard["controller"], guard["state_dir"], bool(guard["deadline"])].append(host)
-    for (run_id, controller, state_dir, is_certain), hosts in groups.items():
+            groups[guard["run_id"], guard["controller"], guard["state_dir"], bool(guard["deadline"]),
+                   "is_earlier" in guard].append(host)
+    for (run_id, controller, state_dir, is_certain, _is_earlier), hosts in groups.items():
         subject = f"{compact_hosts(hosts)}: the guard of run {run_id}{f' from {controller}' if controller else ''}"
-        if is_certain:
-            first, last = (pick(result.hosts[host].guards[run_id]["deadline"] for host in hosts) for pick in (min, max))
-            yield (f"{subject} is armed. Unless the run is confirmed, it restores the old rules "
-                   f"{f'at {first}' if first == last else f'between {first} and {last}'}, by the node's clock.")
-        else:
-            yield f"{subject} may be armed: the node has not answered. Until it expires, no other run can write."
+        yield f"{subject} {_state_of([result.hosts[host].guards[run_id] for host in hosts])}"
         yield "To roll back now:"
         yield from (f"  {command}" for command in undo_commands(result, run_id, hosts))
-        if is_certain:
+        yield from console_lines(result, run_id, hosts)
+        if is_certain and state_dir:
             yield "To keep the rules as they are, although they may be incomplete and untested:"
             yield f"  {confirm_command(run_id, hosts, state_dir)}"
+
+
+def _state_of(guards: Sequence[Mapping[str, Any]]) -> str:
+    """Return what is known about the guards of one run, which differ only in their deadlines."""
+    first, last = (pick(guard["deadline"] for guard in guards) for pick in (min, max))
+    if not first:
+        return "may be armed: the node has not answered. Until it expires, no other run can write."
+    when = f"at {first}" if first == last else f"between {first} and {last}"
+    if "is_earlier" in guards[0]:
+        return ("was left armed by an earlier command, and this one has not seen it end. Its time to restore the old "
+                f"rules is {when}, by the node's clock.")
+    return f"is armed. Unless the run is confirmed, it restores the old rules {when}, by the node's clock."
+
+
+def console_lines(result: CommandResult, run_id: str, hosts: Sequence[str]) -> Iterator[str]:
+    """Yield the commands that end the guards of a run on hosts that Ansible cannot reach."""
+    hosts_by_command = defaultdict(list)
+    for host in hosts:
+        guard = result.hosts[host].guards.get(run_id)
+        # The result of an older release has no state directory.
+        if guard and guard["state_dir"]:
+            command = console_command(run_id, _python_of(host, guard) or "python3", guard["state_dir"])
+            hosts_by_command[command].append(host)
+    for command, names in hosts_by_command.items():
+        yield f"Or without the network, as root on the console of {compact_hosts(names)}:"
+        yield f"  {command}"
+
+
+def describe_running_guards(result: CommandResult) -> Iterator[str]:
+    """Yield the lines for the guards of earlier commands, while this one runs. Its table has its own guards."""
+    hosts = {name: HostProgress(guards={run_id: guard for run_id, guard in host.guards.items()
+                                        if run_id not in result.runs})
+             for name, host in result.hosts.items() if host.guards}
+    return describe_guards(CommandResult(hosts=hosts))
 
 
 def undo_commands(result: CommandResult, run_id: str, hosts: Sequence[str]) -> list[str]:

@@ -16,6 +16,8 @@ from ansible import context
 from ansible.parsing.dataloader import DataLoader
 from ansible.utils.vars import load_extra_vars
 
+from ....module_utils.agent.installed_agent import agent_path
+from ....module_utils.state_dir import StateDir
 from ...common.runtime.awx import is_awx_job
 from ...common.variables.settings import Variables
 from ...common.variables.variable_origin import variables_of_play
@@ -80,6 +82,12 @@ def confirm_command(run_id: str, hosts: Sequence[str], state_dir: str) -> str:
         return f"run the module metal.nodenet.commit_guard on {','.join(hosts)} with {arguments}"
     return shlex.join(["ansible", *_connection_options({}), ",".join(hosts), "--become", "-m",
                        "metal.nodenet.commit_guard", "-a", arguments])
+
+
+def console_command(run_id: str, python: str, state_dir: str) -> str:
+    """Return the command with which root rolls back an unconfirmed run on the node. ``python`` is shell text."""
+    agent = agent_path(StateDir(state_dir, remote=True))
+    return f"{python} {shlex.join([agent, '--state-dir', state_dir, 'roll-back', '--run', run_id])}"
 
 
 def _connection_options(of_play: Mapping[str, Any]) -> Iterator[str]:

@@ -34,7 +34,14 @@ from ..journal.entries import JournalEntry, JournalStep, all_entries, enter, sav
 from ..journal.outcomes import OutcomeTable
 from ..journal.result import APPLY, CommandResult, result_of
 from ..records.statistics import write_statistics
-from .armed_guards import describe_guards, undo_commands
+from .armed_guards import (
+    console_lines,
+    describe_guards,
+    describe_running_guards,
+    earlier_guards,
+    saved_guards,
+    undo_commands,
+)
 from .commands import rollback_command
 from .earlier_runs import note_outcomes
 from .runs import attempts_directory
@@ -64,7 +71,8 @@ def begin_result(command: str, hosts: Sequence[str], variables: Variables, is_ch
     """Let the command end with a result for these hosts, which replaces the saved one at once."""
     folder = "" if is_check else attempts_directory(variables, may_create_default=True)
     is_wanted = command == APPLY or bool(attempts_directory(variables, may_create_default=False))
-    enter(JournalStep.BEGIN, command=command, hosts=hosts, folder=folder,
+    guards = earlier_guards(os.path.join(folder, f"{_NAME}.json")) if folder else []
+    enter(JournalStep.BEGIN, command=command, hosts=hosts, folder=folder, earlier_guards=guards,
           is_wanted=is_wanted, is_check=is_check, time=time.time())
     save_running_result()
 
@@ -142,6 +150,7 @@ def _undo_advice(result: CommandResult, is_undone: bool) -> Iterator[str]:
         for run_id in reversed(result.run_ids()):
             hosts = [name for name, host in result.hosts.items() if host.turns and host.turns[-1].run_id == run_id]
             yield from (f"To undo run {run_id}: {command}" for command in undo_commands(result, run_id, hosts))
+            yield from console_lines(result, run_id, hosts)
         return
     for run_id, hosts in result.undoable().items():
         # Rollback has the same hosts as apply.
@@ -188,8 +197,7 @@ def _save(result: CommandResult, folder: str, of_end: Mapping[str, Any]) -> str:
         "run_ids": result.run_ids(), "notes": list(map(masked, result.notes)),
         "hosts": {host: outcome._replace(details=masked(outcome.details))._asdict()
                   for host, outcome in result.outcomes.items()},
-        "guards": [{"host": name, "run_id": run_id, "expires": guard["deadline"] or None}
-                   for name, host in result.hosts.items() for run_id, guard in host.guards.items()], **of_end}
+        "guards": saved_guards(result), **of_end}
     write_private(json_path, json.dumps(WRITE_RESULT.stamp(content), indent=1).encode())
     write_private(markdown_path, _markdown(result, content).encode())
     return markdown_path
@@ -205,8 +213,7 @@ def _markdown(result: CommandResult, content: Mapping[str, Any]) -> str:
                                                 "running, or it was cancelled or killed.")
     lines = [f"# Result of {_TITLES.get(content['command'], 'the write')}", "", f"**{count}.** {as_text(runs)} {times}",
              "", *table(header, [[masked(cell) for cell in row] for row in rows])]
-    # The guards of a running batch are in the table.
-    guards = describe_guards(result) if result.is_ended else ()
+    guards = describe_guards(result) if result.is_ended else describe_running_guards(result)
     steps = [*content["notes"], *guards, *_stranded(result), *content["advice"]]
     lines += section("Next steps", code_block("text", steps) if steps else [])
     lines += section("Expectations", bullets(content["expectations"]))

@@ -11,11 +11,14 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ....module_utils.commands.module_exit import WARNINGS
+from ..host_notes import HostNotes
 from .code import OUR_MODULES, run_from_archive
 from .interpreters import NEEDED, Interpreters, read_interpreters, search_command
 
 #: The key of a result with the path of the newer Python, if the module has needed one.
 NEWER_PYTHON = "nodenet_newer_python"
+#: The command with which Ansible has last started Python for a module of the collection, by host.
+USED_PYTHON = HostNotes("used-python")
 #: Each of these keys of a result proves that the module has started. Newer versions of Ansible lack the first.
 _OF_STARTED = ("invocation", WARNINGS)
 
@@ -29,13 +32,17 @@ def run_on_node(action: Any, module: str | None, arguments: Mapping[str, Any],
     """
     def run(task_vars: Mapping[str, Any] | None) -> dict[str, Any]:
         if module is None or module.startswith(OUR_MODULES):
-            return run_from_archive(action, (module or action._task.action).rpartition(".")[2], arguments, task_vars)
+            try:
+                return run_from_archive(action, (module or action._task.action).rpartition(".")[2], arguments,
+                                        task_vars)
+            finally:
+                _note_python(action, task_vars or {})
         return dict(action._execute_module(module_name=module, module_args=dict(arguments), task_vars=task_vars))
 
     result = run(variables)
     if not result.get("failed") or any(key in result for key in _OF_STARTED):
         return result
-    command = str(action._used_interpreter or "").removeprefix("#!")
+    command = _used_python(action)
     interpreters = _search(action, command) if command else None
     if not interpreters or (interpreters.used and interpreters.used.version >= NEEDED):
         return result
@@ -43,6 +50,16 @@ def run_on_node(action: Any, module: str | None, arguments: Mapping[str, Any],
         return {"failed": True, "changed": False, "msg": interpreters.problem(command)}
     path = interpreters.newest.path
     return {**run(with_interpreter(variables or {}, action._task.delegate_to, path)), NEWER_PYTHON: path}
+
+
+def _used_python(action: Any) -> str:
+    return str(action._used_interpreter or "").removeprefix("#!")
+
+
+def _note_python(action: Any, variables: Mapping[str, Any]) -> None:
+    host, command = str(action._task.delegate_to or variables.get("inventory_hostname", "")), _used_python(action)
+    if command and USED_PYTHON.get(host) != command:
+        USED_PYTHON.add(host, command)
 
 
 def _search(action: Any, command: str) -> Interpreters | None:
