@@ -60,6 +60,8 @@ def _parser() -> argparse.ArgumentParser:
     roll_back.add_argument("--deadline", type=float, metavar="TIME",
                            help="wait until then, unless the run is confirmed; in seconds since 1970")
     roll_back.add_argument("--wait", action="store_true", help="the same with the deadline of the run's guard")
+    roll_back.add_argument("--if-broken", action="store_true",
+                           help="only if the run has broken a connection that has worked before it")
     trace = commands.add_parser("trace", help="print the rules that a packet meets, and where it arrives")
     trace.add_argument("destination", help="address or network")
     trace.add_argument("destination_port", type=int, nargs="?", help="default: any port")
@@ -115,6 +117,10 @@ def _run(options: argparse.Namespace) -> bool:
         if traffic["count"] > len(traffic["changes"]):
             log("there are more differences")
         return True
+    if options.command == "roll-back" and options.if_broken:
+        from ..agent.commit_confirm.self_check import roll_back_if_broken
+
+        return roll_back_if_broken(state_dir, options.run, log)
     if options.command == "roll-back":
         from ..agent.commit_confirm.rollback import roll_back_unattended
 
