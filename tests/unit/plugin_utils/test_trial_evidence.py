@@ -15,6 +15,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.
     TrialTarget,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.independent import (
+    with_independent_trials,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import (
     lacks_evidence,
     summarise_trials,
@@ -72,6 +75,36 @@ def test_a_moving_floating_ip_must_work_on_its_new_node(outside, at_new_node, te
     senders = [old, with_earlier_results(sender(at_new_node, ARRIVED, Tally(gap="not here"), "node2"), [old])]
     assert ("its new node node2" in why_not_confirmed(senders)) == (not text)
     assert (text or "1 broken by this run") in " ".join(summarise_trials(senders))
+
+
+def test_a_moving_floating_ip_need_not_be_repeated_by_other_clients():
+    """Without its route, such a trial takes seconds. A controller that is suspended meanwhile runs out of time."""
+    assert not why_not_confirmed([sender(Tally(gap="the time was up"), MOVING)])
+
+
+def test_nothing_excuses_a_failure_for_which_the_node_has_rolled_back():
+    undone = sender(FAILS, is_undone=True)
+    assert why_not_confirmed([undone._replace(order=without_ended_pods(undone.order, endpoints_with()))])
+
+
+SERVER = TrialTarget("", "198.51.100.10", 80, "tcp")
+
+
+@pytest.mark.parametrize(("target", "before", "of_other", "floating_ips", "is_independent"), [
+    (FRONTEND, WORKS, [FRONTEND], [], True), (FRONTEND, FAILS, [FRONTEND], [], False),
+    (FRONTEND, WORKS, [FRONTEND._replace(ends_here=True)], [], False), (FRONTEND, WORKS, [], [], False),
+    (FRONTEND._replace(ends_here=True), WORKS, [FRONTEND], [], True),
+    (FRONTEND, WORKS, [FRONTEND._replace(address="192.0.2.12", is_own_address=True)], [], True),
+    (SERVER, WORKS, [SERVER], [], True), (SERVER, WORKS, [SERVER._replace(is_own_address=True)], [], False),
+    (SERVER, WORKS, [SERVER], [SERVER.address], False), (SERVER, WORKS, [SERVER], None, False),
+    (MOVING, WORKS, [MOVING], [], False), (ARRIVED, WORKS, [MOVING], [], False)])
+def test_a_node_judges_alone_what_passes_no_other_node_of_its_batch(target, before, of_other, floating_ips,
+                                                                    is_independent):
+    own = sender(None, target, before)
+    own = own._replace(order=own.order._replace(entries=[EntryTargets(ENTRY, targets=[target])]))
+    other = SenderTrials(SenderKind.WRITER, "node2", TrialSet(1, [EntryTargets(ENTRY, targets=of_other)]),
+                         floating_ips=floating_ips)
+    assert bool(with_independent_trials([own, other])[0].independent) == is_independent
 
 
 def test_the_summary_says_what_was_shown():

@@ -74,7 +74,7 @@ def why_not_confirmed(senders: Sequence[SenderTrials]) -> str:
 
 
 def _why_unrepeated(sender: SenderTrials, trial: ExpectedTrial) -> str:
-    if not trial.has_worked:
+    if not trial.has_worked or trial.target.is_moving:
         return ""
     if trial.after is None:
         return sender.error or "its task has not run"
