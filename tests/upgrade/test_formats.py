@@ -19,7 +19,7 @@ from unittest import mock
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, old_settings
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, old_settings, own_trials
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
@@ -88,6 +88,7 @@ FILES = {
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
     "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
+    "guard/trials.json": formats.OWN_TRIALS,
     "result.json": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
@@ -163,6 +164,10 @@ def current_formats(folder):
     entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/db"}))
     sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]))
     found[formats.WRITE_RESULT.name].update(keys(trial_data([sender]), ".trials"))
+    own = own_trials.OwnTrials("run", "node1", {}, sender.order, [0])
+    found[formats.OWN_TRIALS.name].update(keys(formats.OWN_TRIALS.stamp(own.as_data())))
+    found[formats.OWN_TRIALS.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (
+        TrialSet, EntryTargets, type(entry.expectation), ExpectedTrial, TrialTarget, Tally))
     value = value_of_plan({**json.loads((folder / ".nodenet/plan.json").read_text()), "pins": {}, "hosts": {},
                            "verdict": {"harms": [{"subject": "shop/web", "hosts": ["node1"]}]}})
     found[formats.PLAN_VALUE.name].update(keys(content_of(value)))
