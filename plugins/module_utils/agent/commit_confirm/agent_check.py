@@ -7,7 +7,7 @@ A timer starts the agent with another environment, other rights and another SELi
 module starts the agent in that way once, and both read the rules. The agent must see all that the module sees.
 
 They compare *marks*: short texts such as ``the jump from nat OUTPUT to KUBE-SERVICES in ipv4``. No mark depends on
-Services, endpoints or pods, so a busy kube-proxy or Felix changes none. A node without rules has marks for its commands.
+Services, endpoints or pods, so a busy kube-proxy or Felix changes none. Each working command is a mark, too.
 """
 
 from __future__ import annotations

@@ -114,8 +114,8 @@ def _state_of(guards: Sequence[Mapping[str, Any]]) -> str:
         return "may be armed: the node has not answered. Until it expires, no other run can write."
     when = f"at {first}" if first == last else f"between {first} and {last}"
     if "is_earlier" in guards[0]:
-        return ("was left armed by an earlier command, and this one has not seen it end. Its time to restore the old "
-                f"rules is {when}, by the node's clock.")
+        return ("was left armed by an earlier command, and this one has not seen it end. It is set to restore the old "
+                f"rules {when}, by the node's clock.")
     return f"is armed. Unless the run is confirmed, it restores the old rules {when}, by the node's clock."
 
 

@@ -54,6 +54,23 @@ def test_the_undo_reaches_only_the_hosts_of_the_run_and_names_the_connections_th
 
 
 @pytest.mark.play
+def test_a_lost_node_has_a_command_for_its_console_also_after_a_failed_rollback(site):
+    before, gone = site.fleet.saves(), {"ansible_netns_name": "gone"}
+    site.services["db"].endpoints = list(SPARE.values())
+    site.fleet.write("task.yml", [{"ansible.builtin.ping": None, "delegate_to": "gone", "vars": gone}])
+    site.set([DB], {"node1": {"nodenet_probe_tasks": "task.yml"}}, nodenet_commit_confirm_timeout=600)
+    console = re.compile(r"console of node1:\n +(.*)")
+    command = console.search(site.run("role").failed("unconfirmed node1").stdout)[1]
+    site.run("rollback", *ONLY_NODE1, "-e", "ansible_netns_name=gone").failed("left armed by an earlier command")
+    assert console.search((site.fleet.folder / "reports/result.md").read_text())[1] == command
+    assert site.fleet.saves() != before
+    site.hosts["node1"].exec("sh", "-c", command)
+    assert site.fleet.saves() == before
+    site.run("rollback").ok()
+    assert site.fleet.read("reports/result.json")["guards"] == []
+
+
+@pytest.mark.play
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tmp_path, way):
     before = site.fleet.saves()

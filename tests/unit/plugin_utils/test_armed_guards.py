@@ -1,0 +1,63 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a result says about guards that stay armed, also those of an earlier command."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import JournalEntry, JournalStep
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import CommandResult, result_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import armed_guards
+
+FUTURE, PAST = "2999-01-01 00:00:00 UTC", "2001-01-01 00:00:00 UTC"
+SAVED = {"host": "node1", "run_id": "run-1", "expires": FUTURE, "controller": "", "state_dir": "/srv/my state",
+         "python": "/opt/bin/python"}
+CONSOLE = "  /opt/bin/python '/srv/my state/agent/nodenet.pyz' --state-dir '/srv/my state' roll-back --run run-1"
+LOST = JournalEntry(JournalStep.LEFT, "node1", details={"is_unreachable": True})
+ENDED = JournalEntry(JournalStep.ENDED, details={"has_succeeded": False})
+NO_GUARD = JournalEntry(JournalStep.GUARD, "node1", details={"ended": ""})
+
+
+def rollback(folder: Path, saved: Any, host: str, *entries: JournalEntry) -> CommandResult:
+    (folder / "result.json").write_text(json.dumps(saved))
+    begin = {"command": "rollback", "hosts": [host], "is_check": False,
+             "earlier_guards": armed_guards.earlier_guards(str(folder / "result.json"))}
+    return result_of([JournalEntry(JournalStep.BEGIN, details=begin), *entries])
+
+
+@pytest.mark.parametrize(("expires", "host", "entries", "is_kept"), [
+    (FUTURE, "node1", [LOST, ENDED], True), (PAST, "node1", [LOST, ENDED], True), (None, "node1", [LOST, ENDED], True),
+    (FUTURE, "node1", [], True), (FUTURE, "node2", [ENDED], True), (PAST, "node2", [ENDED], False),
+    (None, "node2", [ENDED], False), (FUTURE, "node1", [NO_GUARD, LOST, ENDED], False)])
+def test_an_earlier_guard_stays_until_its_node_answers(tmp_path: Path, expires: str | None, host: str,
+                                                       entries: list[JournalEntry], is_kept: bool) -> None:
+    guards = [{**SAVED, "expires": expires}]
+    result = rollback(tmp_path, {"result_format": 3, "guards": guards}, host, *entries)
+    assert armed_guards.saved_guards(result) == (guards if is_kept else [])
+    describe = armed_guards.describe_guards if result.is_ended else armed_guards.describe_running_guards
+    assert (CONSOLE in describe(result)) == is_kept
+
+
+def test_a_guard_of_format_2_is_named_without_a_guess_at_its_state_directory(tmp_path: Path) -> None:
+    saved = {"result_format": 2, "guards": [{"host": "node1", "run_id": "run-1", "expires": FUTURE}]}
+    text = "\n".join(armed_guards.describe_guards(rollback(tmp_path, saved, "node1", LOST, ENDED)))
+    assert FUTURE in text and "nodenet_rollback_run=run-1" in text
+    assert "console" not in text and "state_dir" not in text
+
+
+@pytest.mark.parametrize("saved", [[], {}, {"result_format": 3, "guards": [1]}, {"result_format": 99}])
+def test_a_result_without_readable_guards_stops_no_rollback(tmp_path: Path, saved: Any) -> None:
+    assert armed_guards.saved_guards(rollback(tmp_path, saved, "node1", LOST, ENDED)) == []
+
+
+def test_a_node_whose_answer_is_lost_gets_the_interpreter_that_ansible_has_used(
+        monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(armed_guards, "USED_PYTHON", {"node1": SAVED["python"]})
+    guard = {"run_id": "run-1", "controller": "", "state_dir": SAVED["state_dir"], "deadline": ""}
+    result = result_of([JournalEntry(JournalStep.GUARD, "node1", details={"guard": guard})])
+    assert CONSOLE in armed_guards.describe_guards(result)
