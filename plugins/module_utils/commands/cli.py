@@ -83,6 +83,29 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
+def _trace(options: argparse.Namespace) -> None:
+    from .packet_trace import trace_packet
+    result = trace_packet(vars(options))
+    causes = dict.fromkeys(line for end in result["ends"] if end["cause"]
+                           for line in (f"Cause: {end['cause']['text']}", f"Fix: {end['cause']['fix']}"))
+    _print([*result["summary"], *causes, *result["notes"], "", *result["tree"]])
+
+
+def _compare(options: argparse.Namespace) -> None:
+    from ..trace.compare.traffic import unfinished_of
+    from .compare_saves import compare_saves
+
+    traffic = compare_saves(options.before, options.after, options.address)
+    lines = [change["text"] for change in traffic["changes"]]
+    if not traffic["complete"]:
+        lines.append(unfinished_of(traffic))
+    _print(lines or ["no difference for connections"])
+    for warning in traffic["warnings"]:
+        log(warning)
+    if traffic["count"] > len(traffic["changes"]):
+        log("there are more differences")
+
+
 def _run(options: argparse.Namespace) -> bool:
     # The healer runs often, so each command imports only what it needs.
     state_dir = StateDir(options.state_dir)
@@ -97,25 +120,10 @@ def _run(options: argparse.Namespace) -> bool:
         _print([answer(state_dir, log)])
         return True
     if options.command == "trace":
-        from .packet_trace import trace_packet
-        result = trace_packet(vars(options))
-        causes = dict.fromkeys(line for end in result["ends"] if end["cause"]
-                               for line in (f"Cause: {end['cause']['text']}", f"Fix: {end['cause']['fix']}"))
-        _print([*result["summary"], *causes, *result["notes"], "", *result["tree"]])
+        _trace(options)
         return True
     if options.command == "compare":
-        from ..trace.compare.traffic import unfinished_of
-        from .compare_saves import compare_saves
-
-        traffic = compare_saves(options.before, options.after, options.address)
-        lines = [change["text"] for change in traffic["changes"]]
-        if not traffic["complete"]:
-            lines.append(unfinished_of(traffic))
-        _print(lines or ["no difference for connections"])
-        for warning in traffic["warnings"]:
-            log(warning)
-        if traffic["count"] > len(traffic["changes"]):
-            log("there are more differences")
+        _compare(options)
         return True
     if options.command == "roll-back" and options.if_broken:
         from ..agent.commit_confirm.self_check import roll_back_if_broken

@@ -154,10 +154,14 @@ class _Reader:
                 result.outcomes[name] = _in_running_batch(host)
             elif host.is_seen or host.left or not self._has_succeeded:
                 result.outcomes[name] = self._outcome(name, host, stop if result.reason else {})
+        self._keep_earlier_guards()
+        return result
+
+    def _keep_earlier_guards(self) -> None:
+        result = self._result
         for guard in result.begin.get("earlier_guards", ()):
             if guard["host"] not in self._answered and _may_remain(guard, result.outcomes.get(guard["host"])):
                 result.hosts[guard["host"]].guards.setdefault(guard["run_id"], guard)
-        return result
 
     def _outcome(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
         if outcome := host.of_last_turn(self._effect, self._is_interrupted):
