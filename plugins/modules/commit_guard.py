@@ -183,7 +183,7 @@ reason:
     itself.
   returned: for O(state=rolled_back), if the node has already rolled back because of them
   type: str
-  version_added: 0.13.0
+  version_added: 0.14.0
 diff:
   description: The changes of the rollback, one entry for each family and table.
   returned: for O(state=rolled_back)
