@@ -11,24 +11,20 @@ import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from dataclasses import replace
 from ipaddress import ip_network
-from itertools import cycle, product
+from itertools import product
 
 import pytest
 from fuzz.budget import sample_size
-from support.fakes.cluster_api import cluster_api
-from support.harness.agent import Agent
-from support.harness.follower import follower, write_options
 from support.harness.waiting import wait_until
 from support.networks.path_network import FAR, INTERNAL, NUMBERS, POD, VERSIONS
+from support.networks.tried_followers import follow, publish, replace_pods
 from support.networks.tried_site import (
     CLUSTER_IP,
     DEAD,
     NODE_PORT,
     SPARE,
     TriedSite,
-    pods,
     routed_pod,
     target,
     written_batches,
@@ -155,34 +151,6 @@ def test_lost_packets_undo_no_write(tmp_path):
             write_harmlessly(site, number, [*EXPECT, {"from": "pods", "to": f"{FAR[4]}:53/udp"}])
 
 
-def replace_pods(site, apis, ended):
-    """Replace a pod of shop/web every two seconds. As without a preStop hook, it ends before the nodes know that."""
-    with ExitStack() as old:
-        for number in cycle(range(20, 60)):
-            address, new = f"10.244.2.{number}", ExitStack()
-            pod = new.enter_context(routed_pod(site.hosts["node2"], address))
-            new.callback(site.servers.stop, site.servers.start(pod, address, 8080))
-            old.close()
-            old.push(new)
-            for api in apis:
-                api.put(*replace(site.services["web"], endpoints=[*pods(1), address]).objects("web"))
-            if ended.wait(2):
-                return
-
-
-def follow(stack, site, name):
-    folder = site.fleet.folder / name
-    folder.mkdir()
-    agent = Agent(site.hosts[name], folder)
-    agent.folder = site.fleet.state_dir(name)
-    api = stack.enter_context(cluster_api(agent.node, folder / "pki"))
-    api.replace(site.objects())
-    write_options(agent, folder / "pki")
-    running = stack.enter_context(follower(agent))
-    running.wait_for_update()
-    return api, running
-
-
 @pytest.mark.timeout(1800)
 def test_pods_that_a_follower_replaces_undo_no_write(tmp_path):
     with ExitStack() as stack:
@@ -198,16 +166,6 @@ def test_pods_that_a_follower_replaces_undo_no_write(tmp_path):
 #: The conditions of the endpoints after each event, and whether they have ended.
 EVENTS = {"nothing": ({"ready": True}, False), "unready": ({"ready": False}, False), "deleted": (None, True),
           "terminating": ({"ready": False, "serving": False, "terminating": True}, True)}
-
-
-def publish(site, api, running, conditions):
-    """Give the endpoints of shop/inner other conditions, or delete them. Wait until the node has their rules."""
-    for item in site.services["inner"].objects("inner"):
-        if "endpoints" in item:
-            api.put({**item, "endpoints": [{**one, "conditions": conditions}
-                                           for one in item["endpoints"] if conditions]})
-    running.wait(lambda: all("shop/inner:a has no endpoints" in site.hosts["node1"].save(family)
-                             for family in ("ipv4", "ipv6")))
 
 
 @pytest.mark.parametrize("seed", range(sample_size(1, 30)))
