@@ -53,12 +53,14 @@ def running_controller(site, *options, output=None):
             controller.kill()
 
 
+def controller_processes(site):
+    """Return the processes on the router, which has only those of the controller."""
+    return set(map(int, subprocess.check_output(["ip", "netns", "pids", site.hosts["router"].name]).split()))
+
+
 @contextmanager
 def frozen_controller(site):
-    """Stop all processes on the router, which has only the controller's. Yield their ids."""
-    def processes():
-        return set(map(int, subprocess.check_output(["ip", "netns", "pids", site.hosts["router"].name]).split()))
-
+    """Stop all processes of the controller until the end of the block. Yield their ids."""
     def send(number, receivers):
         for process in receivers:
             with suppress(ProcessLookupError):
@@ -67,7 +69,7 @@ def frozen_controller(site):
     stopped = set()
     try:
         # One of them may have started another one meanwhile.
-        while running := processes() - stopped:
+        while running := controller_processes(site) - stopped:
             stopped |= running
             send(signal.SIGSTOP, running)
         yield stopped

@@ -20,7 +20,7 @@ import pytest
 from fuzz.budget import sample_size
 from support.harness.waiting import wait_until
 from support.networks.path_network import INTERNAL
-from support.networks.remote_node import frozen_controller
+from support.networks.remote_node import controller_processes, frozen_controller
 from support.networks.tried_followers import follow, replace_pods
 from support.networks.tried_site import TriedSite, pods
 
@@ -37,8 +37,10 @@ STEPS = {"look": ("", ""), "arm": ("armed.json", ""), "write": ("written.json", 
 
 def has_reached(site, step, number):
     name, text = STEPS[step]
+    if not name:
+        return bool(controller_processes(site))
     with suppress(FileNotFoundError):
-        return not name or text in (site.fleet.state_dir(f"node{number}") / "guard" / name).read_text()
+        return text in (site.fleet.state_dir(f"node{number}") / "guard" / name).read_text()
     return False
 
 
