@@ -168,11 +168,11 @@ def test_an_endpoint_that_a_native_table_drops_is_a_loss(site):
 
 
 def test_no_source_is_promised_that_an_earlier_rule_prevents(site):
-    masq = {"nat_outgoing_address": "192.0.2.21"}
+    masq = {"nat_outgoing_address": "192.0.2.21", "insert_mode": "append"}
     site.host.iptables("-t", "nat", "-A", "POSTROUTING", "-o", "eth0", "-j", "MASQUERADE")
     site.write()
     site.review(masq=masq)
-    assert "the outside" not in site.text
+    assert "the outside" not in site.text and "pool 10.244.0.0/16: without effect" in site.text
     site.write(masq=masq)
     assert site.connects(site.client, SERVER, 8080)
     connection, (source, _port) = site.server.accept()
@@ -188,9 +188,10 @@ def test_a_table_that_cannot_be_read_may_drop_a_new_endpoint(site, monkeypatch):
     site.host.exec("nft", "table inet site { chain f { type filter hook forward priority 5; }; }")
     monkeypatch.setattr(KernelState, "_list_table", refuse)
     site.review(pods=[POD])
-    assert "inet site" not in site.text
+    # The effect of the pool is unknown in both reviews.
+    assert "inet site" not in site.text.partition("? pool")[0]
     site.review(pods=[SERVER])
-    assert "nft cannot list the table inet site" in site.text
+    assert "nft cannot list the table inet site" in site.text.partition("? pool")[0]
 
 
 def test_the_loss_in_the_readme(site):

@@ -76,6 +76,8 @@ def judged(plans, folder, accepted=()):
     for name, plan in plans.items():
         record_plan(plan, folder, name, Gate(["losses"], accepted))
     fleet = read_fleet(folder, plans, {})
+    # These nodes forward nothing, so the effect of their pools is unknown.
+    fleet.entries = [entry for entry in fleet.entries if entry.kind.value != "unknown effect"]
     lines = [*(line for line, _is_red in format_entries(fleet)), *format_counts(fleet)]
     print(*lines, sep="\n")
     assert len(lines) <= 25 or accepted

@@ -54,7 +54,8 @@ def test_each_effect_appears_when_its_edit_is_written(seed, tmp_path):
         report = "\n".join([str(edits), *(line for line, _is_red in terminal_lines(fleet.entries))])
         assert [(entry.kind, entry.is_loss) for entry in fleet.entries if "node2" in entry.hosts
                 and entry.kind != EntryKind.FLOATING_IP] == [(EntryKind.NODE, True)], report
-        assert {entry.kind for entry in fleet.entries} <= {*ORDER, EntryKind.NODE, EntryKind.NOTE}, report
+        assert {entry.kind for entry in fleet.entries} <= {*ORDER, EntryKind.NODE, EntryKind.NOTE,
+                                                           EntryKind.INEFFECTIVE}, report
         assert not windows.judge(plans, fleet.verdict.exact_names)[0].verdict.refused
         windows.reinstall("node2", old)
 

@@ -49,7 +49,8 @@ def run(agent: Agent, module: ModuleType, **options: Any) -> Result:
 
 
 def warnings(agent: Agent, module: ModuleType, **options: Any) -> str:
-    return " ".join(run(agent, module, **options).get("warnings", ()))
+    """Return the warnings of a run, except those about effects: this node forwards nothing."""
+    return " ".join(text for text in run(agent, module, **options).get("warnings", ()) if "without effect" not in text)
 
 
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
