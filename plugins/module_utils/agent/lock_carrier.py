@@ -31,21 +31,24 @@ def create(lock: int, purpose: int) -> int | None:
 
 def label(carrier: int, lock: int, purpose: int) -> None:
     """Note on a socket which lock it carries, and why."""
-    os.utime(carrier, (purpose, _number_of(os.fstat(lock))))
+    os.utime(carrier, (purpose, _number_of(os.fstat(carrier), os.fstat(lock))))
 
 
 def read_label(link: str, lock_path: str) -> int | None:
     """Return the purpose of the socket at a link in ``/proc``; None if it does not carry this lock."""
     with suppress(OSError):
         carrier = os.stat(link)
-        # Other sockets have no times, or the same two.
+        # Most sockets have no times, or the same two.
         if carrier.st_atime != carrier.st_mtime:
             lock = os.stat(lock_path)
-            if carrier.st_mtime == _number_of(lock) and carrier.st_uid in (0, lock.st_uid):
+            if carrier.st_mtime == _number_of(carrier, lock) and carrier.st_uid in (0, lock.st_uid):
                 return int(carrier.st_atime)
     return None
 
 
-def _number_of(lock: os.stat_result) -> int:
-    """Return a number for a file that is also a valid time with 32 bits."""
-    return zlib.crc32(f"{lock.st_dev} {lock.st_ino}".encode()) >> 1
+def _number_of(carrier: os.stat_result, lock: os.stat_result) -> int:
+    """Return a number for this socket with this lock, which is also a valid time with 32 bits.
+
+    It depends on the socket, because a new socket of any process can get the times of one that was closed.
+    """
+    return zlib.crc32(f"{carrier.st_ino} {lock.st_dev} {lock.st_ino}".encode()) >> 1

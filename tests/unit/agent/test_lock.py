@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import socket
 import sys
 import threading
 from pathlib import Path
@@ -81,6 +82,17 @@ def test_a_tool_that_may_not_have_the_lock_file_keeps_the_lock(tmp_path: Path) -
         os.kill(tool, signal.SIGKILL)
     with locked(state, "rollback", wait=30):
         pass
+
+
+def test_a_socket_with_the_times_of_an_earlier_carrier_holds_no_lock(tmp_path: Path) -> None:
+    """The kernel uses the memory of closed sockets again, and does not reset their times."""
+    state = StateDir(str(tmp_path / "state"))
+    with socket.socket(socket.AF_UNIX) as later:
+        with locked(state, "run"):
+            [carrier] = lock._held.values()
+            times = os.fstat(carrier)
+        os.utime(later.fileno(), (times.st_atime, times.st_mtime))
+        assert lock.purpose_of(os.getpid(), state.file("lock")) is None
 
 
 def test_the_lock_works_on_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
