@@ -22,7 +22,7 @@ description:
   - The command C(heal) checks whether a program has flushed the rules, and restores them if so. It also gives node
     ports to new addresses. On an unchanged node, it takes only a few small reads. Run it at regular intervals.
   - The command C(status) prints the armed guard and the saved data. The command C(roll-back) is for the timer of a
-    guard.
+    guard. The command C(check) reads the rules as a rollback does. A node runs it before it relies on a new agent.
   - The command C(trace) shows which rules a packet meets, as M(metal.nodenet.packet_trace) does. The command C(compare)
     shows which connections the saved rules of two nodes treat differently.
   - The commands log to standard error. The exit code is 0 if the node is in the desired
