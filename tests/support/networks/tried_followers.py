@@ -30,6 +30,29 @@ def replace_pods(site, apis, ended):
                 return
 
 
+def roll_pods(site, apis, ended):
+    """Keep replacing a pod of node2, which is a client and an endpoint of shop/web, as a rolling update does.
+
+    The old pod ends when the rules of node1 and node2 have the new one. On a busy machine, ``replace_pods`` is faster
+    than the followers. Half of the connections then fail all the time, and no write can be confirmed.
+    """
+    with ExitStack() as old:
+        for number in cycle(range(20, 60)):
+            address, new = f"10.244.2.{number}", ExitStack()
+            pod = new.enter_context(routed_pod(site.hosts["node2"], address))
+            new.callback(site.servers.stop, site.servers.start(pod, address, 8080))
+            with new:
+                for api in apis:
+                    api.put(*replace(site.services["web"], endpoints=[*pods(1), address]).objects("web"))
+                while not ended.wait(2):
+                    if all(f"{address}:8080" in site.hosts[name].save("ipv4") for name in ("node1", "node2")):
+                        break
+                old.close()
+                old.push(new.pop_all())
+            if ended.wait(2):
+                return
+
+
 def follow(stack, site, name):
     folder = site.fleet.folder / name
     folder.mkdir()

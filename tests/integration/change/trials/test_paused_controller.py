@@ -21,7 +21,7 @@ from fuzz.budget import sample_size
 from support.harness.waiting import wait_until
 from support.networks.path_network import INTERNAL
 from support.networks.remote_node import controller_processes, frozen_controller
-from support.networks.tried_followers import follow, replace_pods
+from support.networks.tried_followers import follow, roll_pods
 from support.networks.tried_site import TriedSite, pods
 
 pytestmark = [pytest.mark.play, pytest.mark.seeded]
@@ -75,7 +75,7 @@ def test_each_harmless_write_is_confirmed(tmp_path, seed):
         site.write_unprotected()
         site.options["floating_ip"]["mappings"] = []
         apis = [follow(stack, site, name)[0] for name in ("node1", "node2")]
-        rollout = stack.enter_context(ThreadPoolExecutor(1)).submit(replace_pods, site, apis, ended)
+        rollout = stack.enter_context(ThreadPoolExecutor(1)).submit(roll_pods, site, apis, ended)
         stack.callback(ended.set)
         for number in range(sample_size(2, 10)):
             # The route follows a floating IP only after the write.
