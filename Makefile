@@ -128,8 +128,8 @@ vm:
 	@$(TOP)/tests/tools/setup.sh vm
 	@cd $(TOP)/tests && python -c 'from live.binaries import binary; binary("kube-proxy")'
 	@$(TOP)/playbooks/molecule/containers/image/build.sh bookworm >/dev/null
-	@pytest -q $(TOP)/tests/vm/test_systemd_boot.py
-	@$(TOP)/tests/tools/vm.sh pytest -q --ignore tests/vm/test_systemd_boot.py tests/vm
+	@pytest -q $(TOP)/tests/vm/test_systemd_boot.py $(TOP)/tests/vm/test_selinux.py
+	@$(TOP)/tests/tools/vm.sh pytest -q --ignore tests/vm/test_systemd_boot.py --ignore tests/vm/test_selinux.py tests/vm
 
 live:
 	@$(TOP)/tests/tools/setup.sh lab

@@ -13,6 +13,8 @@ set -eu
 what=${1:?usage: setup.sh demo|bench|lint|test|slow|lab|vm|clean}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
+# Installing packages must not restart the services of this machine.
+export NEEDRESTART_SUSPEND=1
 PYTHON=${PYTHON:-python3}
 VENV=${VENV:-$top/.venv}
 # the requirements that are installed in $VENV
@@ -58,7 +60,8 @@ install_debian_packages() {
             wireguard-go:wireguard-go ethtool:ethtool /lib/systemd/systemd:systemd" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
-            wg:wireguard-tools ethtool:ethtool /lib/systemd/systemd:systemd" ;;
+            wg:wireguard-tools ethtool:ethtool /lib/systemd/systemd:systemd debootstrap:debootstrap
+            mke2fs:e2fsprogs setfiles:policycoreutils openssl:openssl" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3
             /lib/systemd/systemd:systemd" ;;
