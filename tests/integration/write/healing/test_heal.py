@@ -280,7 +280,7 @@ def test_other_files_in_the_state_directory_stay(agent: Agent) -> None:
     (agent.folder / "notes.txt").write_text("mine")
     result = agent.install(state="absent")
     assert result["changed"]
-    assert "notes.txt" in result["warnings"][0]
+    assert any("notes.txt" in warning for warning in result["warnings"])
     assert [path.name for path in agent.folder.iterdir()] == ["notes.txt"]
 
 
