@@ -1552,8 +1552,161 @@ releases:
     release_date: '2027-01-04'
   0.13.0:
     changes:
+      breaking_changes:
+        - All (can change rules) - A NAT address or port range that the CNI's own
+          masquerading has overruled starts to work, because Calico's jump moves above
+          that rule. Servers outside then see the address in your inventory. Run the
+          review first, which shows this. To keep the old source, remove the NAT address.
+          To keep the jump at the end, set ``insert_mode`` to ``append``.
+        - Diagnosis (verify) - a node is ``broken`` if it stops all clients of a floating
+          IP (``floating-ip-unreachable``), or if another node has that address (``floating-ip-taken``).
+          To accept that, add the code to ``nodenet_ignore``.
+        - Diagnosis (verify) - a node is ``broken`` if no rule leads a host port to
+          its running pod, as after a flush. To accept that, add ``host-port-missing``
+          to ``nodenet_ignore``.
+        - Diagnosis (verify) - with ``node_kube_nat`` set to false, the rules of a
+          kube-proxy that is down are compared, so the audit fails if they are stale
+          or flushed. With correct rules, it is the warning ``agent-gone``.
+        - Roles (review) - It is a loss if a run takes the effect from an entry that
+          the inventory still has. For example, a blocked range covers a floating
+          IP of another node, or the pod of a floating IP is now on a node that lacks
+          the mapping. To accept that, add the address to ``nodenet_accept``.
+        - 'Roles - with ``node_kube_nat: false``, a node on which kube-proxy runs
+          forgets the Services that an earlier run has stored, and says so. Healing
+          wrote their old endpoints whenever kube-proxy was down. To leave out the
+          Services for one run and keep them stored, use ``--skip-tags kube_nat``.'
+      bugfixes:
+        - Change windows - a floating IP that returned to a node with an old rule
+          for it was not tried, as if its pod were gone. The result now says that
+          it still needs its route.
+        - Change windows - a harmless write was undone if the test of a moving floating
+          IP from another client ran out of time, as on a controller that was suspended.
+        - Change windows - a rollback or write that cannot reach a node keeps its
+          armed guard in ``result.md`` and ``result.json``.
+        - 'Change windows - a rollback reads a large table of nftables mode back before
+          it reports success. On a followed node, it also verifies the rules of a
+          module that had ``verify: false``.'
+        - Diagnosis (explain) - a drop in a prerouting chain of nftables is named
+          as the cause. The answer said that no rule translates the request.
+        - Diagnosis (explain) - a packet that circles between a node and its router
+          got a Yes. It now gets a No with the code ``routing-loop``, and the range
+          to add to ``calico_nat_service_loop_block_cidrs``. An unused port of a load
+          balancer IP no longer gets a Yes when its packets leave the node.
+        - Diagnosis (verify) - If a floating IP names a pod, a live audit reports
+          differing rules. The node only got the verdict ``failed``, without a cause.
+        - Diagnosis (verify) - ``floating-ip-dead`` was reported for a living pod
+          in an archive of a node with Cilium or Open vSwitch, and for a pod that
+          was restarting.
+        - Diagnosis (verify) - a node whose Services are not compared was ``broken``
+          if its only pod was an endpoint.
+        - Diagnosis (verify) - an address that comes to a node or leaves it, such
+          as a virtual IP, is only the note ``addresses-moved`` while no connection
+          depends on it. The node was reported as ``differs``.
+        - Diagnosis (verify) - an export that is older than the rules of an up-to-date
+          kube-proxy no longer fails the audit. The warning ``export-old`` names the
+          Services that were not compared. For a floating IP that the follower has
+          moved, the warning is ``pod-moved``.
+        - Diagnosis (verify) - with ``node_kube_nat`` set to false, an export without
+          Services passes again, with a note.
+        - General - with enforcing SELinux, the guard, the restore at boot and healing
+          could not use iptables, ipset or nft. After a reboot, the node had no rules.
+        - Modules - On a node without Felix, a jump to Calico's chains is no longer
+          drift in a place with the same effect. A run could move it behind the CNI's
+          masquerading, and so end a working NAT address.
+        - Modules - ``calico_masq`` accepts an empty list of pools on a node that
+          has none.
+        - Modules - a newer export that gives Calico's modules the same rules is no
+          change, and arms no guard.
+        - Modules - a tool that succeeds without its output is an error. It counted
+          as an empty rule set, so the rollback of a first write could report success
+          and leave the rules.
+        - Molecule - A floating IP fails if its pod runs on a host that lacks the
+          mapping. No node got its rule, and the scenario passed.
+        - Molecule - The base has kube-proxy's rules where its own variables keep
+          kube-proxy. A change that took the Services over showed all of them as new,
+          and their expectations as repaired.
+        - Roles (review) - A sysctl is said to repair an expectation only if it concerns
+          forwarding or bridges in that address family, and if the node has stopped
+          the packets before.
+        - Roles (review) - If a new pool masquerades connections that kept their source,
+          for example those that ip-masq-agent exempts, the summary names their destinations.
+          It did so only while such a connection was open.
+        - Roles (review) - the reason of an unmet expectation named the last node
+          of the path, also for a rule of the first one.
+        - Roles - a Calico module that has neither input nor rules is left out. It
+          failed after the earlier modules had written. A module that lacks its input
+          or its pools now stops the role before its first write.
+        - Roles - installing packages no longer lets ``needrestart`` restart other
+          services.
+      minor_changes:
+        - Change windows - ``commit_guard`` returns ``reason`` if the node has already
+          rolled back because of a broken connection, and the result of the write
+          says so.
+        - Change windows - before its first guard with a new agent or interpreter,
+          a node starts the agent as the timer would, and lets it read the rules.
+          If that fails, the node gets no rules, and the error names the cause.
+        - Change windows - the result has a command for the console of each node whose
+          guard stays armed. ``result.json`` has format 3, whose guards also have
+          ``controller``, ``state_dir`` and ``python``.
+        - 'Change windows - with ``node_kube_nat: false``, a pin holds while each
+          node makes the planned changes and has no other losses, whatever else changes
+          in the cluster. ``plan.json`` has format 12. Older plans pin all objects.'
+        - Change windows - with ``node_probe_expectations``, a node undoes a write
+          that has broken one of its own expected connections within 15 seconds, also
+          if the controller is killed, frozen or locked out. It does not wait for
+          slow probes. A connection that depends on another node of the batch still
+          waits for the controller or the timer.
+        - Diagnosis (explain) - follows the floating IPs of the inventory and of the
+          nodes' rules to their pods, also without ``nodenet_via``. It reports a rule
+          that is missing or leads elsewhere, and replies that bypass the rule. To
+          find a floating IP that only rules show, it can read nodes that are not
+          on the path, up to ``nodenet_max_nodes``.
+        - Diagnosis (verify) - in IPVS mode, whole Services that a node lacks or still
+          has are ``stale``, as in the other modes. They were ``missing`` or ``left-over``.
+        - Diagnosis (verify) - warns of a pool, floating IP or blocked range that
+          is without effect, and of pods that cannot reach the floating IP of another
+          node (``without-effect``).
+        - Input - if no host manages Services, ``nodenet_max_service_loss_percent``
+          applies only if it is set.
+        - Modules - ``calico_masq``, ``floating_ip`` and ``service_loop_block`` warn
+          about each entry that is without effect, and name the rule that wins and
+          its program. The result ``entry_effects`` has the state of each entry.
+        - Molecule - ``review.md`` begins with a warning if the change sets or loses
+          ``node_kube_nat`` with the value false.
+        - Roles (persistence) - healing and the follower move a jump to Calico's chains
+          if another program's rule above it has taken the effect from an entry.
+        - Roles (review) - If a run takes the Services from kube-proxy or leaves them
+          to it, the summary of the role and of ``plan`` begins with that, and names
+          ``node_kube_nat``. In ``plan.json``, the entry has the kind ``writer of
+          Services``.
+        - Roles (review) - The summary says once if a new pool changes nothing, because
+          the CNI already does the same. A NAT address that starts to work because
+          Calico's jump moves has its own line, with the source that servers will
+          see.
+        - Roles (review) - The summary, its files and JUnit warn about each pool,
+          floating IP and blocked range that is without effect, also if nothing changes.
+          They name the rule that wins, its node and its program. A real run without
+          a summary prints the warnings of each node.
+        - Roles - the installation of the units makes the same check as a guard, and
+          warns if they cannot read the rules. The node agent has the new command
+          ``check`` for this.
+        - Roles - the units at boot also precede k3s, RKE2, k0s and MicroK8s, and
+          all units start through ``/usr/bin/env``. The first run rewrites the units,
+          and restarts ``nodenet-follow``.
       release_summary: Each pool, floating IP and blocked range has its effect, or
-        the collection says why not.
+        the collection says why not. Beside kube-proxy, a nightly run or audit reports
+        only real changes and outages. A node rolls back a broken write without the
+        controller, also with SELinux.
     fragments:
       - 0.13.0.yml
+      - effects-audit.yml
+      - effects-modules.yml
+      - effects-review.yml
+      - explain-floating-ips.yml
+      - nights-audit.yml
+      - nights-review.yml
+      - nights-runs.yml
+      - own-trials.yml
+      - selinux.yml
+      - tried-guard.yml
     release_date: '2027-01-04'
