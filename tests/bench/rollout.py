@@ -89,6 +89,11 @@ def costs(nodes):
         fleet.set_variables(**VARIABLES, **EDIT)
         row("review of one edit", "--check")
         assert f"{nodes} nodes: {nodes} changed" in row("its pinned write", "-e", "nodenet_plan=reports/review.json")
+        # Only the first guard of a node tries the agent.
+        fleet.set_variables(**VARIABLES, calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "10.112.0.0/12"])
+        measure(fleet, "site.yml", "--check")
+        later = row("a later pinned write", "-e", "nodenet_plan=reports/review.json")
+        assert f"{nodes} nodes: {nodes} changed" in later
         add_floating_ips(fleet)
         row(f"{FLOATING_IPS} floating IPs, --check", "--check")
 
