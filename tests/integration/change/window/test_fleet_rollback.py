@@ -10,7 +10,6 @@ import os
 import re
 import signal
 import subprocess
-import sys
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, commit_guard, kube_nat_chains
@@ -72,7 +71,7 @@ def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
     assert runs(agent) == [("first", "confirmed", False), ("second", "confirmed", True), ("canary", "armed", True)]
     message = agent.guard("rolled_back", "second", undo_confirmed=True)["msg"]
     assert re.search(r"guarded by run canary .* until .* UTC. Unless that run is confirmed by then", message)
-    agent.node.exec(*message.partition("run on the node: sudo ")[2].replace("python3", sys.executable, 1).split())
+    agent.node.exec(*message.partition("run on the node: sudo ")[2].split())
 
     assert "run second has changed the node since" in agent.guard("rolled_back", "first", undo_confirmed=True)["msg"]
     for run_id in ("canary", "no-change", "elsewhere"):
