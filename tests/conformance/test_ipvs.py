@@ -211,7 +211,7 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
 def test_external_ips_are_not_expected_with_their_gate_off(tmp_path):
     saved = Saved(tmp_path, "r000")
     saved.items.append(proxy_config(mode="ipvs", featureGates={"AllowServiceExternalIPs": False}))
-    assert "left-over" in alarms(saved.audit())
+    assert alarms(saved.audit()) == {"stale": ["198.51.100.1:9090/tcp", "198.51.100.4:1/udp"]}
     addresses = [address for item in saved.items for address in item.get("spec", {}).get("externalIPs", ())]
     for path in tmp_path.glob("node1.*"):
         lines = path.read_text().splitlines(True)
