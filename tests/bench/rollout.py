@@ -90,7 +90,7 @@ def costs(nodes):
         row("review of one edit", "--check")
         assert f"{nodes} nodes: {nodes} changed" in row("its pinned write", "-e", "nodenet_plan=reports/review.json")
         # Only the first guard of a node tries the agent.
-        fleet.set_variables(**VARIABLES, calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "10.112.0.0/12"])
+        fleet.set_variables(**VARIABLES, calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "10.96.0.0/16"])
         measure(fleet, "site.yml", "--check")
         later = row("a later pinned write", "-e", "nodenet_plan=reports/review.json")
         assert f"{nodes} nodes: {nodes} changed" in later
