@@ -10,11 +10,6 @@ from typing import Any
 import ansible.constants as C
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    JournalStep,
-    StepStatus,
-    enter,
-)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import (
     NodeModules,
     failure_of,
@@ -68,7 +63,6 @@ class ActionModule(Step):
             forget_values(self.host)
         modules = NodeModules(self, self.variables, arguments["cluster"])
         modules.is_reviewed = True
-        enter(JournalStep.PREPARE, self.host, StepStatus.SENT)
         failure = modules.look(demands_of_check(window))
         return modules.with_ansible_fields(failure or self._decide(modules, window, arguments))
 
@@ -104,9 +98,9 @@ class ActionModule(Step):
         if begun.get("failed"):
             return begun
         if begun["writes"] and window.has_guard and not self._task.check_mode:
-            batch = running_batch().details
-            once_per_run(C.DEFAULT_LOCAL_TMP, batch["run_id"], (),
-                         lambda _path: _announce(window, batch["run_id"], batch["forks"]))
+            batch = running_batch().begun
+            once_per_run(C.DEFAULT_LOCAL_TMP, batch.run_id, (),
+                         lambda _path: _announce(window, batch.run_id, batch.forks))
         python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")
         return {**task_result(results, modules.facts), **begun, "python": python}
 

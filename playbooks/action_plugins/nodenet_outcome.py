@@ -9,12 +9,9 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    JournalStep,
-    current_entries,
-    enter,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import current_entries, enter
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.outcomes import Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Done
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import batch_failures
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
@@ -33,10 +30,10 @@ class ActionModule(Step):
     def step(self) -> dict[str, Any]:
         """Return the result of the task."""
         if self.variables.raw[PLAYBOOK] == "remove":
-            enter(JournalStep.DONE, self.host, outcome=self._of_removal())
+            enter(Done(self._of_removal()), self.host)
             return {}
         undone = take_back(NodeModules(self, self.variables, record=HostRecord.read(self.host)))
-        enter(JournalStep.DONE, self.host)
+        enter(Done(), self.host)
         if failure := batch_failures(current_entries()).get(self.host):
             return {**undone, "failed": True, "msg": f"{self.host}: {failure}."}
         # Ansible removes a host from the run if a task cannot reach it. No rescue section handles that.

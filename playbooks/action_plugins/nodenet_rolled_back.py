@@ -8,11 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    JournalStep,
-    enter,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import enter
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.outcomes import Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Done, Noted
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.after_rollback import (
     finish_trials,
     try_on_node,
@@ -32,9 +30,9 @@ class ActionModule(Step):
         if tries == "node":
             return shown_as_skipped(not try_on_node(self, self.variables))
         if tries:
-            enter(JournalStep.NOTES, lines=finish_trials(self, self.variables))
+            enter(Noted(finish_trials(self, self.variables)))
         else:
-            enter(JournalStep.DONE, self.host, outcome=self._outcome(choice, rollback))
+            enter(Done(self._outcome(choice, rollback)), self.host)
         return {}
 
     def _outcome(self, choice: dict[str, Any], rollback: dict[str, Any]) -> Outcome:

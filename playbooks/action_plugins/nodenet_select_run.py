@@ -11,11 +11,8 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    JournalStep,
-    StepStatus,
-    enter,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import enter
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Noted, StepSent, Stopped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import NO_RUN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
@@ -61,8 +58,8 @@ class ActionModule(Step):
         except runs.SelectionError as error:
             failures = _failure_after(fleet, error.run_id or selected, folder, hosts | left_out) if is_default else []
             notes = [*failures, f"{error} No node was changed.", *_advice(fleet, selected, error)]
-            enter(JournalStep.NOTES, lines=notes)
-            enter(JournalStep.STOP, reason=str(error), outcomes=dict.fromkeys(read, [outcomes.NOT_REACHED]))
+            enter(Noted(notes))
+            enter(Stopped(str(error), outcomes=dict.fromkeys(read, [outcomes.NOT_REACHED])))
             return {"failed": True, "msg": "\n".join(notes)}
         if not any(choice.undo for choice in choices.values()):
             notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
@@ -76,10 +73,10 @@ class ActionModule(Step):
 
 
 def _chosen(choices: Mapping[str, runs.Choice], notes: Sequence[str]) -> dict[str, Any]:
-    enter(JournalStep.NOTES, lines=notes)
+    enter(Noted(notes))
     undone = [host for host, choice in choices.items() if choice.undo]
     for host in undone:
-        enter(JournalStep.UNGUARDED, host, StepStatus.SENT, name="rollback")
+        enter(StepSent("rollback"), host)
     save_running_result()
     return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "undoes": bool(undone)}
 

@@ -12,11 +12,11 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
     JournalStep,
-    StepStatus,
     current_entries,
     enter,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import why_not
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import StepSent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import ANNOUNCED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.clearance import note_refusal, note_told
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import (
@@ -80,7 +80,7 @@ class ActionModule(Step):
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
         if playbook == "remove":
             for host in batch:
-                enter(JournalStep.UNGUARDED, host, StepStatus.SENT, name=ANNOUNCED)
+                enter(StepSent(ANNOUNCED), host)
             save_running_result()
         if playbook != "apply":
             return {"time": time.time()}
@@ -128,7 +128,7 @@ class ActionModule(Step):
         """Also return ``canary``, the hosts that are written before the rest, and those that are ``written``."""
         written = [*run["written"], *run["canary"]] if continues_batch else []
         hosts = [host for host in map(str, self.variables.get("ansible_play_batch")) if host not in written]
-        is_first = running_batch().details.get("run_id") != run["run_id"]
+        is_first = running_batch().begun.run_id != run["run_id"]
         reason = "" if is_first else needs_canary()
         canary = _next_canary(hosts, reason) if reason else []
         window = Window.of_host(self.host)

@@ -23,12 +23,9 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    JournalStep,
-    current_entries,
-    enter,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import current_entries, enter
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import first_stop
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Left, Noted, Stopped, Told
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import review_statistics
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import (
     EARLIER_ENDS,
@@ -145,7 +142,7 @@ class CallbackModule(CallbackBase):
             signal.alarm(0)
             _end_tasks()
             if self._is_open:
-                enter(JournalStep.NOTES, lines=[_INTERRUPTED], is_interrupted=True)
+                enter(Noted([_INTERRUPTED], is_interrupted=True))
             last = finish_result(self._run, has_succeeded=False)
             output.show_beside_pipe(list(map(printable, last.guards)))
         if self._snapshot is not None:
@@ -188,11 +185,11 @@ class CallbackModule(CallbackBase):
         host, task, content = TaskResult.of(result)
         error = error_of({**content, "failed": True})
         if is_unreachable or not task.run_once:
-            enter(JournalStep.LEFT, host, is_unreachable=is_unreachable, error=error)
+            enter(Left(is_unreachable, error), host)
             return
         if not first_stop(current_entries()):
-            enter(JournalStep.STOP, reason=error, play="")
-        enter(JournalStep.TOLD, host)
+            enter(Stopped(error))
+        enter(Told(), host)
 
 
 def _interrupt(main_process: int, previous: Any, number: int, frame: Any) -> None:

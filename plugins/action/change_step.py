@@ -10,7 +10,7 @@ from typing import Any
 
 from ..module_utils.expectations.trials.records import TrialPhase
 from ..modules.change_step import DOCUMENTATION
-from ..plugin_utils.change.journal.entries import JournalStep
+from ..plugin_utils.change.journal.records import CheckPassed
 from ..plugin_utils.change.look.host_record import HostRecord
 from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.pin.window import Window
@@ -74,10 +74,9 @@ class ActionModule(Step):
     def _choose_senders(self) -> dict[str, Any]:
         """Also say what the batch needs, so that Ansible skips the other tasks once, and not for each host."""
         batch = running_batch()
-        members = [member.details for member in batch.members.values() if "checks" in member.details]
-        return {"hosts": choose_senders(self, self.variables), "has_partners": bool(batch.details["partners"]),
-                "has_probes": any(member["checks"] > member["has_trials"] for member in members),
-                "has_trials": any(member["has_trials"] for member in members)}
+        return {"hosts": choose_senders(self, self.variables), "has_partners": bool(batch.begun.partners),
+                "has_probes": any(member.turn.probes for member in batch.members.values()),
+                "has_trials": batch.has_trials}
 
     def _write(self, cluster: str) -> dict[str, Any]:
         if PLAYBOOK not in self.variables.raw:
@@ -87,7 +86,7 @@ class ActionModule(Step):
         return write_rules(self._modules(cluster), Window.of_host(self.host))
 
     def _checked(self) -> dict[str, Any]:
-        enter_of_batch(JournalStep.CHECK, self.host)
+        enter_of_batch(CheckPassed(), self.host)
         return {}
 
     def _probe(self, probe: dict[str, Any], kind: str) -> dict[str, Any]:
@@ -101,8 +100,9 @@ class ActionModule(Step):
 
     def _try_other(self, host: str) -> dict[str, Any]:
         """The task runs once, so it must not fail. The decision about the batch reads the sender's error."""
-        ended = {step for member in running_batch().members.values() for step in member.ended}
-        phase = TrialPhase.AFTER if JournalStep.WRITE in ended else TrialPhase.BEFORE
+        members = running_batch().members.values()
+        phase = TrialPhase.AFTER if any(member.write for member in members) else TrialPhase.BEFORE
+        is_undone = any(member.undone for member in members)
         with as_delegate(self, self.variables):
-            try_connections(self, self.variables, host, TrialPhase.AGAIN if JournalStep.UNDO in ended else phase)
+            try_connections(self, self.variables, host, TrialPhase.AGAIN if is_undone else phase)
         return {}

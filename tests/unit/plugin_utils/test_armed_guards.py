@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import JournalEntry, JournalStep
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import records
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import JournalEntry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import CommandResult, result_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import armed_guards
 
@@ -18,16 +19,15 @@ FUTURE, PAST = "2999-01-01 00:00:00 UTC", "2001-01-01 00:00:00 UTC"
 SAVED = {"host": "node1", "run_id": "run-1", "expires": FUTURE, "controller": "", "state_dir": "/srv/my state",
          "python": "/opt/bin/python"}
 CONSOLE = "  /opt/bin/python '/srv/my state/agent/nodenet.pyz' --state-dir '/srv/my state' roll-back --run run-1"
-LOST = JournalEntry(JournalStep.LEFT, "node1", details={"is_unreachable": True})
-ENDED = JournalEntry(JournalStep.ENDED, details={"has_succeeded": False})
-NO_GUARD = JournalEntry(JournalStep.GUARD, "node1", details={"ended": ""})
+LOST = JournalEntry(records.Left(is_unreachable=True), "node1")
+ENDED = JournalEntry(records.CommandEnded(has_succeeded=False))
+NO_GUARD = JournalEntry(records.GuardEnded(), "node1")
 
 
 def rollback(folder: Path, saved: Any, host: str, *entries: JournalEntry) -> CommandResult:
     (folder / "result.json").write_text(json.dumps(saved))
-    begin = {"command": "rollback", "hosts": [host], "is_check": False,
-             "earlier_guards": armed_guards.earlier_guards(str(folder / "result.json"))}
-    return result_of([JournalEntry(JournalStep.BEGIN, details=begin), *entries])
+    guards = armed_guards.earlier_guards(str(folder / "result.json"))
+    return result_of([JournalEntry(records.CommandBegun("rollback", [host], earlier_guards=guards)), *entries])
 
 
 @pytest.mark.parametrize(("expires", "host", "entries", "is_kept"), [
@@ -58,6 +58,5 @@ def test_a_result_without_readable_guards_stops_no_rollback(tmp_path: Path, save
 def test_a_node_whose_answer_is_lost_gets_the_interpreter_that_ansible_has_used(
         monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(armed_guards, "USED_PYTHON", {"node1": SAVED["python"]})
-    guard = {"run_id": "run-1", "controller": "", "state_dir": SAVED["state_dir"], "deadline": ""}
-    result = result_of([JournalEntry(JournalStep.GUARD, "node1", details={"guard": guard})])
+    result = result_of([JournalEntry(records.GuardArmed("run-1", state_dir=SAVED["state_dir"]), "node1")])
     assert CONSOLE in armed_guards.describe_guards(result)

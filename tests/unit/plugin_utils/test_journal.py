@@ -12,16 +12,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import records
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    DECIDING_STEPS,
+    DECIDING,
     JournalEntry,
     JournalStep,
-    StepStatus,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import JournalBatch, why_not
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import is_milestone, result_of
 
-SENT, PASSED, FAILED = StepStatus
+PREPARE, WRITE, CHECK, CONFIRM = "prepare", JournalStep.WRITE, "check", JournalStep.CONFIRM
 #: The host is lost before the node has taken the step, or before its answer has arrived.
 SUCCEEDS, FAILS, IS_LOST, LOSES_ANSWER = "succeeds", "fails", "is lost", "loses its answer"
 DEADLINE = "2027-01-01 00:02:00 UTC"
@@ -57,13 +57,14 @@ class History:
         self.position += 1
         return self.choices[self.position - 1]
 
-    def enter(self, step, host="", status=PASSED, **details):
-        entry = JournalEntry(step, host, status, details)
+    def enter(self, record, host=""):
+        entry = JournalEntry(record, host)
         self.entries.append(entry)
-        if step in DECIDING_STEPS:
-            self.current = [entry] if step == JournalStep.BATCH else [*self.current, entry]
-        is_of_batch = step in DECIDING_STEPS and step not in (JournalStep.UNDO, JournalStep.STOP) and status != SENT
-        if step == JournalStep.BEGIN or (is_of_batch and is_milestone(self.current, step)):
+        if isinstance(record, DECIDING):
+            self.current = [entry] if isinstance(record, records.BatchBegun) else [*self.current, entry]
+        may_save = isinstance(record, (records.BatchBegun, records.Prepared, records.WriteEnded, records.CheckPassed,
+                                       records.Confirmed))
+        if isinstance(record, records.CommandBegun) or (may_save and is_milestone(self.current, record)):
             self.saved = list(self.entries)
         self.check_moment()
 
@@ -74,14 +75,14 @@ class History:
 
     def run(self):
         for number, play in enumerate(self.plays):
-            self.enter(JournalStep.BEGIN, command="role", hosts=list(self.nodes), is_check=False)
+            self.enter(records.CommandBegun("role", list(self.nodes)))
             hosts = [host for batch in play for host in batch if not self.nodes[host].is_lost]
             for host in hosts:
                 if self.may(host, JournalStep.LOOK):
-                    self.enter(JournalStep.LOOK, host, work=["kube_nat_chains"])
+                    self.enter(records.Looked(["kube_nat_chains"]), host)
             if not self.must_stop and self.choose(SUCCEEDS, FAILS) == FAILS:
                 self.must_stop = True
-                self.enter(JournalStep.STOP, reason="losses are refused", hosts=hosts)
+                self.enter(records.Refused("losses are refused", hosts=hosts))
             for batch in play:
                 assert self.may(batch[0], JournalStep.BATCH) != self.must_stop
                 if not self.must_stop:
@@ -93,13 +94,13 @@ class History:
 
     def run_batch(self, hosts, run):
         partners = {host: self.partners for host in self.partners if {*self.partners} <= {*hosts}}
-        self.enter(JournalStep.BATCH, hosts=hosts, run_id=run, partners=partners)
+        self.enter(records.BatchBegun(hosts, run, partners))
         active = list(hosts)
-        for step in (JournalStep.PREPARE, JournalStep.WRITE, JournalStep.CHECK, JournalStep.CONFIRM):
+        for step in (PREPARE, WRITE, CHECK, CONFIRM):
             has_all_passed = active == hosts
             for host in list(active):
-                if self.may(host, step):
-                    assert has_all_passed or step == JournalStep.CHECK, "a step has begun without all hosts"
+                if step in (PREPARE, CHECK) or self.may(host, step):
+                    assert has_all_passed or step in (PREPARE, CHECK), "a step has begun without all hosts"
                     has_passed = self.take(host, step, run)
                 else:
                     assert not has_all_passed or active != hosts, "a step is refused without a reason"
@@ -117,64 +118,62 @@ class History:
             assert len({self.nodes[host].kept == run for host in partners}) == 1, "the floating IP is on no node"
 
     def take(self, host, step, run):
-        node, changes_node = self.nodes[host], step in (JournalStep.WRITE, JournalStep.CONFIRM)
-        if step == JournalStep.WRITE:
-            self.enter(step, host, SENT, may_be_armed=True)
-            self.enter(JournalStep.GUARD, host, guard={"run_id": run, "deadline": ""})
-        elif step == JournalStep.CONFIRM:
-            self.enter(step, host, SENT, is_confirming=True)
+        node, changes_node = self.nodes[host], step in (WRITE, CONFIRM)
+        if step == WRITE:
+            self.enter(records.WriteSent(), host)
+            self.enter(records.GuardArmed(run), host)
+        elif step == CONFIRM:
+            self.enter(records.ConfirmSent(), host)
         event = self.choose(SUCCEEDS, FAILS, IS_LOST, *([LOSES_ANSWER] if changes_node else []))
         node.is_lost = event in (IS_LOST, LOSES_ANSWER)
-        if step == JournalStep.WRITE and event != IS_LOST:
+        if step == WRITE and event != IS_LOST:
             node.rules = run
-        elif step == JournalStep.CONFIRM and event in (SUCCEEDS, LOSES_ANSWER):
+        elif step == CONFIRM and event in (SUCCEEDS, LOSES_ANSWER):
             node.earlier, node.kept = node.kept, run
         self.check_moment(event)
         self.answer(host, step, run, event)
         return event == SUCCEEDS
 
     def answer(self, host, step, run, event):
-        status = PASSED if event == SUCCEEDS else FAILED
-        if step == JournalStep.WRITE:
+        if step == WRITE:
             if event in (SUCCEEDS, FAILS):
-                self.enter(JournalStep.GUARD, host, guard={"run_id": run, "deadline": DEADLINE})
-            self.enter(step, host, status, may_be_armed=True, changes=["kube_nat_chains"])
-        elif step == JournalStep.CONFIRM:
-            if event == SUCCEEDS:
-                self.enter(JournalStep.GUARD, host, ended=run)
-            self.enter(step, host, status, **({"wrote": ["rules"]} if event == SUCCEEDS else
-                                              {"is_confirming": event != FAILS}))
+                self.enter(records.GuardArmed(run, DEADLINE), host)
+            self.enter(records.WriteEnded(event != SUCCEEDS, may_be_armed=True, changes=["kube_nat_chains"]), host)
+        elif step == CONFIRM and event == SUCCEEDS:
+            self.enter(records.GuardEnded(run), host)
+            self.enter(records.Confirmed(["rules"]), host)
+        elif step == CONFIRM:
+            self.enter(records.ConfirmFailed(is_answer_lost=event != FAILS), host)
         elif event == SUCCEEDS:
-            self.enter(step, host, writes=True, is_guarded=True, checks=1)
+            self.enter(records.Prepared(probes=1) if step == PREPARE else records.CheckPassed(), host)
 
     def undo(self, host, run):
-        node, rollback = self.nodes[host], {}
-        assert self.may(host, JournalStep.UNDO)
+        node, rollback = self.nodes[host], records.UndoEnded()
         may_be_armed = JournalBatch(self.current).members[host].may_be_armed
         assert may_be_armed or not node.is_armed
-        self.enter(JournalStep.UNDO, host, SENT, error="it has failed", unreachable_node=node.is_lost)
+        self.enter(records.UndoSent("it has failed", "unreachable" if node.is_lost else "failed"), host)
         if may_be_armed:
             # A lost host can come back.
             node.is_lost = self.choose(SUCCEEDS, IS_LOST) == IS_LOST
             if node.is_lost:
-                rollback = {"failed": True, "msg": "no route"}
+                rollback = records.UndoEnded("no route")
             elif node.kept == run:
-                rollback = {"failed": True, "is_confirmed": True}
+                rollback = records.UndoEnded("it is confirmed", is_confirmed=True)
             else:
                 node.rules = node.kept
-                self.enter(JournalStep.GUARD, host, ended=run)
-        self.enter(JournalStep.UNDO, host, FAILED if rollback else PASSED, rollback=rollback)
+                self.enter(records.GuardEnded(run), host)
+        self.enter(rollback, host)
 
     def take_back(self, host, run):
         node = self.nodes[host]
-        self.enter(JournalStep.UNDO, host, SENT, takes_back=True, error="its partner is not confirmed")
+        self.enter(records.UndoSent("its partner is not confirmed", records.UndoCause.PARTNER), host)
         node.is_lost = self.choose(SUCCEEDS, IS_LOST) == IS_LOST
         if not node.is_lost:
             node.rules = node.kept = node.earlier
-        self.enter(JournalStep.UNDO, host, rollback={"failed": True, "msg": "no route"} if node.is_lost else {})
+        self.enter(records.UndoEnded("no route" if node.is_lost else ""), host)
 
     def ended(self, has_succeeded=False):
-        return result_of([*self.entries, JournalEntry(JournalStep.ENDED, details={"has_succeeded": has_succeeded})])
+        return result_of([*self.entries, JournalEntry(records.CommandEnded(has_succeeded))])
 
     def check_moment(self, event=""):
         """Check what a controller leaves that is killed now, and what one prints that is interrupted."""

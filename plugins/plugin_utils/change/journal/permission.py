@@ -10,114 +10,147 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 from ...common.report.host_ranges import compact_hosts
-from .entries import BATCH_STEPS, JournalEntry, JournalStep, StepStatus
+from . import records
+from .entries import JournalEntry, JournalStep
+from .records import UndoCause
 
 
 @dataclass
 class BatchMember:
-    """How far one host of a batch has got."""
+    """How far one host of a batch has got. A field is None until its step has come so far."""
 
-    #: The details of all its entries.
-    details: dict[str, Any] = field(default_factory=dict)
-    #: The steps that it has passed, and those that have passed or failed.
-    passed: list[str] = field(default_factory=list)
-    ended: list[str] = field(default_factory=list)
-    has_failed: bool = False
+    prepared: records.Prepared | None = None
+    is_write_sent: bool = False
+    write: records.WriteEnded | None = None
+    passed_checks: int = 0
+    is_confirm_sent: bool = False
+    confirmed: records.Confirmed | None = None
+    confirm_failure: records.ConfirmFailed | None = None
+    undo: records.UndoSent | None = None
+    undone: records.UndoEnded | None = None
 
-    def add(self, entry: JournalEntry) -> None:
-        """Take the next entry of the host."""
-        self.details.update(entry.details)
-        self.has_failed |= entry.status == StepStatus.FAILED or entry.step == JournalStep.UNDO
-        if entry.status != StepStatus.SENT:
-            self.ended.append(entry.step)
-        if entry.status == StepStatus.PASSED:
-            self.passed.append(entry.step)
+    def add(self, record: records.BatchRecord) -> None:
+        """Take the next record of the host."""
+        match record:
+            case records.Prepared():
+                self.prepared = record
+            case records.WriteSent():
+                self.is_write_sent = True
+            case records.WriteEnded():
+                self.write = record
+            case records.CheckPassed():
+                self.passed_checks += 1
+            case records.ConfirmSent():
+                self.is_confirm_sent = True
+            case records.Confirmed():
+                self.confirmed = record
+            case records.ConfirmFailed():
+                self.confirm_failure = record
+            case records.UndoSent():
+                self.undo, self.undone = record, None
+            case records.UndoEnded():
+                self.undone = record
 
     @property
-    def writes(self) -> bool:
-        """Whether it has something to write, or that is not known yet."""
-        return bool(self.details.get("writes", True))
+    def turn(self) -> records.Prepared:
+        """What it has to do. Until that is known, it counts as a host with a guarded write."""
+        return self.prepared or records.Prepared()
 
     @property
     def is_prepared(self) -> bool:
-        """Whether it has passed all steps before the write."""
-        return JournalStep.PREPARE in self.passed and not self.has_failed
+        """Whether it has passed all steps before the write, and has failed in none."""
+        has_failed = self.undo or self.confirm_failure or (self.write and self.write.has_failed)
+        return bool(self.prepared and not has_failed)
 
     @property
     def is_checked(self) -> bool:
         """Whether it has passed all steps before the confirmation."""
-        has_checks = self.passed.count(JournalStep.CHECK) >= self.details.get("checks", 0)
-        return self.is_prepared and (not self.writes or (JournalStep.WRITE in self.passed and has_checks))
+        has_checks = self.passed_checks >= self.turn.probes + self.turn.has_trials
+        return self.is_prepared and (not self.turn.writes or bool(self.write and has_checks))
 
     @property
     def is_complete(self) -> bool:
         """Whether it has passed all steps."""
-        return self.is_checked and (JournalStep.CONFIRM in self.passed or not self.details.get("is_guarded"))
+        return self.is_checked and bool(self.confirmed or not self.turn.is_guarded)
+
+    @property
+    def is_taken_back(self) -> bool:
+        """Whether it is rolled back after its confirmation, for the sake of a floating IP."""
+        return bool(self.undo and self.undo.cause == UndoCause.PARTNER)
 
     @property
     def is_confirmed(self) -> bool:
         """Whether the node keeps its new rules. It may have confirmed although its answer was lost."""
-        if self.details.get("takes_back"):
-            return False
-        return JournalStep.CONFIRM in self.passed or bool(self.details.get("rollback", {}).get("is_confirmed"))
+        return not self.is_taken_back and bool(self.confirmed or (self.undone and self.undone.is_confirmed))
+
+    @property
+    def may_have_confirmed(self) -> bool:
+        """Whether the confirmation was sent, and the node has not refused it."""
+        return self.confirm_failure.is_answer_lost if self.confirm_failure else self.is_confirm_sent
+
+    @property
+    def may_know_run(self) -> bool:
+        """Whether the node has armed the guard of this run, or may have."""
+        return self.write.may_be_armed if self.write else self.is_write_sent and self.turn.is_guarded
 
     @property
     def may_be_armed(self) -> bool:
         """Whether the controller must roll the node back after a failure."""
-        return bool(self.details.get("may_be_armed")) and JournalStep.CONFIRM not in self.passed
+        return self.may_know_run and not self.confirmed
 
 
 class JournalBatch:
     """The batch that has begun last. It has no members before the first one."""
 
     def __init__(self, entries: Sequence[JournalEntry]) -> None:
-        self.details: Mapping[str, Any] = {}
+        self.begun = records.BatchBegun()
         self.members: dict[str, BatchMember] = {}
-        for entry in entries:
-            if entry.step == JournalStep.BATCH:
-                self.details, self.members = entry.details, {host: BatchMember() for host in entry.details["hosts"]}
-            elif entry.step in BATCH_STEPS and entry.host in self.members:
-                self.members[entry.host].add(entry)
+        for record, host in entries:
+            if isinstance(record, records.BatchBegun):
+                self.begun, self.members = record, {name: BatchMember() for name in record.hosts}
+            elif isinstance(record, records.BatchRecord) and host in self.members:
+                self.members[host].add(record)
 
     @property
     def unconfirmed(self) -> list[str]:
         """The hosts that have not passed all steps."""
         return [host for host, member in self.members.items() if not member.is_complete]
 
+    @property
+    def has_trials(self) -> bool:
+        """Whether a host tries real connections."""
+        return any(member.turn.has_trials for member in self.members.values())
+
     def stranded_partners(self, host: str) -> list[str]:
         """Return the hosts for whose sake a confirmed host must be taken back."""
         if not self.members[host].is_confirmed:
             return []
-        return [other for other in self.details["partners"].get(host, ())
-                if self.members[other].writes and not self.members[other].is_confirmed]
+        return [other for other in self.begun.partners.get(host, ())
+                if self.members[other].turn.writes and not self.members[other].is_confirmed]
 
 
 def why_not(entries: Sequence[JournalEntry], host: str, step: JournalStep) -> str:
-    """Return why a host must not take a step now; an empty text if it may. Nothing ever stops a rollback."""
-    if step == JournalStep.UNDO:
-        return ""
+    """Return why a host must not take a step now; an empty text if it may. A rollback need not ask."""
     if stop := first_stop(entries):
-        return str(stop["reason"])
+        return stop.reason
     batch = JournalBatch(entries)
     member = batch.members.get(host)
-    if member and step in BATCH_STEPS:
+    if member and step in (JournalStep.WRITE, JournalStep.CONFIRM):
         behind = [name for name, other in batch.members.items()
-                  if (step == JournalStep.WRITE and not other.is_prepared)
-                  or (step == JournalStep.CONFIRM and not other.is_checked)]
+                  if not (other.is_prepared if step == JournalStep.WRITE else other.is_checked)]
         return f"{compact_hosts(behind)} has failed in the same batch" if behind else ""
     if not batch.unconfirmed or (step == JournalStep.UNGUARDED and member and member.is_complete):
         return ""
     return f"the run has stopped, because {compact_hosts(batch.unconfirmed)} is not confirmed"
 
 
-def first_stop(entries: Sequence[JournalEntry]) -> Mapping[str, Any]:
-    """Return the details of the entry that has stopped the command; none if it goes on."""
-    return next((entry.details for entry in entries if entry.step == JournalStep.STOP), {})
+def first_stop(entries: Sequence[JournalEntry]) -> records.Stopped | None:
+    """Return the record that has stopped the command; None if it goes on."""
+    return next((record for record, _host in entries if isinstance(record, records.Stopped)), None)
 
 
 def untold_refusal(entries: Sequence[JournalEntry], host: str = "") -> str:
@@ -126,9 +159,9 @@ def untold_refusal(entries: Sequence[JournalEntry], host: str = "") -> str:
     Check mode writes nothing, so it may go on after a refusal that the play has rescued.
     """
     reason = ""
-    for entry in entries:
-        if entry.step == JournalStep.STOP and "hosts" in entry.details and host in ("", *entry.details["hosts"]):
-            reason = entry.details["reason"]
-        elif entry.step == JournalStep.TOLD and host in ("", entry.host):
+    for record, told in entries:
+        if isinstance(record, records.Refused) and host in ("", *record.hosts):
+            reason = record.reason
+        elif isinstance(record, records.Told) and host in ("", told):
             reason = ""
     return reason

@@ -5,22 +5,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ....module_utils.agent.commit_confirm.writes import RULES, SYSCTLS
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.system.system_change import SystemChange
-from ...common.report.results import error_of
 from ...common.report.system_lines import short_text
-from . import outcomes
-from .entries import BATCH_STEPS, JournalEntry, JournalStep, StepStatus
+from . import outcomes, records
 from .outcomes import Outcome
 from .permission import BatchMember
+from .records import UndoCause
 
-#: The work of a host in a playbook, which only ``JournalStep.DONE`` ends.
+#: The work of a host in a playbook, which only the record ``Done`` ends.
 PLAYBOOK_WORK = "playbook"
+#: The outcome of a host that leaves its batch without a guard. Any other cause is a failure.
+_UNWRITTEN: dict[str, str] = {UndoCause.UNREACHABLE: outcomes.UNREACHABLE, UndoCause.HELD_BACK: outcomes.NOT_REACHED,
+                              UndoCause.REFUSED: outcomes.REFUSED}
 
 
 class HostTurn(NamedTuple):
@@ -34,12 +36,20 @@ class HostTurn(NamedTuple):
     @property
     def is_undone(self) -> bool:
         """Whether the node has its old rules again, or gets them when its guard expires."""
-        return bool(self.member.details.get("may_be_armed")) and not self.member.is_confirmed
+        return self.member.may_know_run and not self.member.is_confirmed
 
     @property
     def wrote(self) -> Sequence[str]:
         """What the node keeps of a guarded write; see ``RunWrites.kinds``."""
-        return self.member.details.get("wrote", [RULES]) if self.member.is_confirmed else ()
+        if not self.member.is_confirmed:
+            return ()
+        return self.member.confirmed.wrote if self.member.confirmed else [RULES]
+
+    @property
+    def kept_write(self) -> records.WriteEnded:
+        """The changes of the modules that the node keeps."""
+        write = None if self.is_undone else self.member.write
+        return write or records.WriteEnded(has_failed=False, may_be_armed=False)
 
 
 @dataclass
@@ -62,7 +72,7 @@ class HostProgress:
     left: Outcome | None = None
     is_told: bool = False
     #: The guards that it has or may have, by run.
-    guards: dict[str, Mapping[str, Any]] = field(default_factory=dict)
+    guards: dict[str, records.GuardArmed] = field(default_factory=dict)
     #: Its floating IPs when the command first read it, and after its last write.
     old_addresses: Sequence[str] | None = None
     addresses: Sequence[str] = ()
@@ -71,60 +81,72 @@ class HostProgress:
         """Note that a batch with this host begins."""
         self.turns.append(HostTurn(run_id, BatchMember(), self.addresses))
 
-    def add(self, entry: JournalEntry) -> None:
-        """Take the next entry of the host."""
-        step, _host, _status, details = entry
-        if step in BATCH_STEPS and self.turns:
-            self.turns[-1].member.add(entry)
-            if step == JournalStep.CONFIRM and self.turns[-1].member.is_complete:
-                self.work &= {PLAYBOOK_WORK}
-        elif step in (JournalStep.LOOK, JournalStep.UNGUARDED):
-            self._add_step(entry)
-        elif step == JournalStep.ADDRESSES:
-            self._add_addresses(details)
-        elif step == JournalStep.GUARD:
-            self._add_guard(details)
-        elif step == JournalStep.TOLD:
-            self.is_told = True
-        elif step == JournalStep.LEFT and not self.is_told:
-            result = outcomes.UNREACHABLE if details["is_unreachable"] else outcomes.FAILED
-            self.left = self.left or Outcome(result, details.get("error", ""))
-        elif step == JournalStep.DONE:
-            self.work, self.running = set(), set()
-            self.outcome = Outcome(*details["outcome"]) if "outcome" in details else self.outcome
+    def add(self, record: records.JournalRecord) -> None:
+        """Take the next record of the host."""
+        match record:
+            case records.BatchRecord() if self.turns:
+                self.turns[-1].member.add(record)
+                if isinstance(record, records.Confirmed) and self.turns[-1].member.is_complete:
+                    self.work &= {PLAYBOOK_WORK}
+            case records.Looked():
+                self._add_look(record)
+            case records.StepSent():
+                self.is_seen = True
+                self.running.add(record.name)
+            case records.StepEnded():
+                self._add_step(record)
+            case records.AddressesHeld():
+                self._add_addresses(record)
+            case records.Told() | records.Left() | records.Done():
+                self._add_end(record)
+            case _:
+                self._add_guard(record)
 
-    def _add_step(self, entry: JournalEntry) -> None:
-        step, _host, status, details = entry
-        name, self.is_seen = details.get("name", ""), True
-        if status == StepStatus.SENT:
-            self.running.add(name)
-            return
-        self.running.discard(name)
-        if details.get("changed"):
-            self.changed.append(name)
-            self.effective.update(() if details.get("only_stored") else [name])
-            self.system += details.get("system", ())
-        if status == StepStatus.FAILED:
-            self.outcome = Outcome(outcomes.REFUSED if details.get("refused") else outcomes.FAILED, details["error"])
-        elif step == JournalStep.LOOK:
-            self.work, self.outcome = {*details["work"]}, None
+    def _add_look(self, look: records.Looked) -> None:
+        self.is_seen = True
+        if look.error:
+            self.outcome = Outcome(outcomes.REFUSED if look.is_refused else outcomes.FAILED, look.error)
         else:
-            self.work.discard(name)
+            self.work, self.outcome = {*look.work}, None
 
-    def _add_addresses(self, details: Mapping[str, Any]) -> None:
+    def _add_step(self, step: records.StepEnded) -> None:
+        self.running.discard(step.name)
+        if step.is_changed:
+            self.changed.append(step.name)
+            self.system += step.system
+            if not step.only_stores:
+                self.effective.add(step.name)
+        if step.error:
+            self.outcome = Outcome(outcomes.FAILED, step.error)
+        else:
+            self.work.discard(step.name)
+
+    def _add_addresses(self, held: records.AddressesHeld) -> None:
         if self.old_addresses is None:
-            self.old_addresses = details["before"]
-            self.turns = [turn._replace(addresses=details["before"]) for turn in self.turns]
-        self.addresses = details["after"]
+            self.old_addresses = held.before
+            self.turns = [turn._replace(addresses=held.before) for turn in self.turns]
+        self.addresses = held.after
 
-    def _add_guard(self, details: Mapping[str, Any]) -> None:
-        if guard := details.get("guard"):
-            # Only the answer of the node has the deadline.
-            if guard["deadline"] or guard["run_id"] not in self.guards:
-                self.guards[guard["run_id"]] = guard
-            return
-        self.guards = {run_id: guard for run_id, guard in self.guards.items()
-                       if details["ended"] not in ("", run_id) or (details.get("was_not_armed") and guard["deadline"])}
+    def _add_end(self, record: records.JournalRecord) -> None:
+        match record:
+            case records.Told():
+                self.is_told = True
+            case records.Left() if not (self.is_told or self.left):
+                self.left = Outcome(outcomes.UNREACHABLE if record.is_unreachable else outcomes.FAILED, record.error)
+            case records.Done():
+                self.work, self.running = set(), set()
+                self.outcome = Outcome(*record.outcome) if record.outcome else self.outcome
+
+    def _add_guard(self, record: records.JournalRecord) -> None:
+        match record:
+            case records.GuardArmed(run_id) if record.deadline or run_id not in self.guards:
+                self.guards[run_id] = record
+            case records.GuardEnded(""):
+                self.guards = {}
+            case records.GuardEnded(run_id):
+                self.guards.pop(run_id, None)
+            case records.ArmingFailed(run_id) if run_id in self.guards and not self.guards[run_id].deadline:
+                del self.guards[run_id]
 
     @property
     def held_addresses(self) -> Sequence[str]:
@@ -133,21 +155,18 @@ class HostProgress:
 
     def modules(self) -> list[str]:
         """Return the modules whose changes the node keeps."""
-        changed = {*self.changed, *(module for turn in self.turns if not turn.is_undone
-                                    for module in turn.member.details.get("changes", ()))}
+        changed = {*self.changed, *(module for turn in self.turns for module in turn.kept_write.changes)}
         return [module for module in MODULE_ORDER if module in changed]
 
     def rule_modules(self) -> str:
         """Return the names of those that have changed rules."""
-        writes = (turn.member.details for turn in self.turns if not turn.is_undone)
-        effective = self.effective.union(module for write in writes for module in write.get("changes", ())
-                                         if module not in write.get("only_stored", ()))
+        effective = self.effective.union(module for turn in self.turns for module in turn.kept_write.changes
+                                         if module not in turn.kept_write.only_stored)
         return ", ".join(module for module in MODULE_ORDER if module in effective)
 
     def kept(self) -> Outcome:
         """Return what the node keeps of the command."""
-        turns = [turn.member for turn in self.turns if not turn.is_undone]
-        of_turns = [change for member in turns if member.is_confirmed for change in member.details.get("system", ())]
+        of_turns = [change for turn in self.turns if turn.member.is_confirmed for change in turn.member.turn.system]
         system = short_text(map(SystemChange._make, [*of_turns, *self.system]))
         rules = self.rule_modules()
         if rules or system:
@@ -163,55 +182,52 @@ class HostProgress:
         ``effect``: whether the rollback of that batch has helped. ``is_interrupted``: a signal has ended the command.
         """
         member = self.turns[-1].member if self.turns else BatchMember()
-        if JournalStep.UNDO in member.ended:
-            return undone_outcome(member, effect)
-        if "takes_back" in member.details:
-            return Outcome(outcomes.INTERRUPTED, f"{member.details['error']}. It may keep its new rules")
+        if member.undo and member.undone:
+            return _undone_outcome(member, member.undo, member.undone, effect)
+        if member.undo and member.is_taken_back:
+            return Outcome(outcomes.INTERRUPTED, f"{member.undo.error}. It may keep its new rules")
         if not member.may_be_armed:
             return None
-        if JournalStep.WRITE not in member.ended:
-            return Outcome(outcomes.INTERRUPTED, "the run has stopped during its write, so it may have the new rules. "
-                                                 f"{_future(member)}")
-        if "is_confirming" in member.details and JournalStep.CONFIRM not in member.ended:
-            return Outcome(outcomes.INTERRUPTED, f"the run has stopped during its confirmation. {_future(member)}")
+        result, reason = self._unconfirmed(member, is_interrupted)
+        return Outcome(result, f"{reason}. {_future(member)}")
+
+    def _unconfirmed(self, member: BatchMember, is_interrupted: bool) -> Outcome:
+        if not member.write:
+            return Outcome(outcomes.INTERRUPTED, "the run has stopped during its write, so it may have the new rules")
+        if member.is_confirm_sent and not member.confirm_failure:
+            return Outcome(outcomes.INTERRUPTED, "the run has stopped during its confirmation")
         if self.left and self.left.result == outcomes.UNREACHABLE and self.left.details:
-            return Outcome(outcomes.UNREACHABLE, f"{self.left.details.removesuffix('.')}. {_future(member)}")
+            return Outcome(outcomes.UNREACHABLE, self.left.details.removesuffix("."))
         if is_interrupted:
-            return Outcome(outcomes.INTERRUPTED, f"the run has stopped before its confirmation. {_future(member)}")
-        reason = member.details.get("error", "it has left the run before its confirmation")
-        return Outcome(outcomes.UNCONFIRMED, f"{reason}. {_future(member)}")
+            return Outcome(outcomes.INTERRUPTED, "the run has stopped before its confirmation")
+        return Outcome(outcomes.UNCONFIRMED,
+                       member.undo.error if member.undo else "it has left the run before its confirmation")
 
 
-def undone_outcome(member: BatchMember, effect: str) -> Outcome:
+def _undone_outcome(member: BatchMember, undo: records.UndoSent, undone: records.UndoEnded, effect: str) -> Outcome:
     """Return the outcome of a host on which a task of its batch has failed."""
-    details, error, rollback = member.details, member.details["error"], member.details["rollback"]
-    if member.is_confirmed or (details.get("takes_back") and rollback.get("failed")):
-        return Outcome(outcomes.FAILED, f"{error}. The node keeps its new rules.")
-    if rollback.get("failed") and details.get("has_timed_out"):
-        return Outcome(outcomes.FAILED, f"{error}. {_future(member)}.")
-    if rollback.get("failed"):
-        return Outcome(outcomes.UNCONFIRMED, f"{error}. The controller could not roll the node back "
-                                             f"({error_of(rollback)}). {_future(member)}.")
-    if rollback.get("not_restored"):
-        return Outcome(outcomes.FAILED, f"{error}. The guard has ended, but {'; '.join(rollback['not_restored'])}.")
-    if details.get("may_be_armed"):
-        return Outcome(outcomes.ROLLED_BACK, ". ".join(filter(None, [error, effect, _own_rollback(details)])))
-    if details.get("unreachable_node"):
-        return Outcome(outcomes.UNREACHABLE, error)
-    if details.get("is_held_back"):
-        return Outcome(outcomes.NOT_REACHED, error)
-    return Outcome(outcomes.REFUSED if details.get("refused") else outcomes.FAILED, error)
+    if member.is_confirmed or (member.is_taken_back and undone.error):
+        return Outcome(outcomes.FAILED, f"{undo.error}. The node keeps its new rules.")
+    if undone.error and undone.has_timed_out:
+        return Outcome(outcomes.FAILED, f"{undo.error}. {_future(member)}.")
+    if undone.error:
+        return Outcome(outcomes.UNCONFIRMED, f"{undo.error}. The controller could not roll the node back "
+                                             f"({undone.error}). {_future(member)}.")
+    if undone.not_restored:
+        return Outcome(outcomes.FAILED, f"{undo.error}. The guard has ended, but {'; '.join(undone.not_restored)}.")
+    if member.may_know_run:
+        return Outcome(outcomes.ROLLED_BACK, ". ".join(filter(None, [undo.error, effect, _own_rollback(undo, undone)])))
+    return Outcome(_UNWRITTEN.get(undo.cause, outcomes.FAILED), undo.error)
 
 
-def _own_rollback(details: Mapping[str, Any]) -> str:
+def _own_rollback(undo: records.UndoSent, undone: records.UndoEnded) -> str:
     """Return the sentence about a node that has not waited for the controller. It names no connection twice."""
-    reason = details["rollback"].get("reason")
-    if not reason:
+    if not undone.own_reason:
         return ""
-    return "The node had rolled back by itself" + ("" if reason in details["error"] else f": {reason}")
+    return "The node had rolled back by itself" + ("" if undone.own_reason in undo.error else f": {undone.own_reason}")
 
 
 def _future(member: BatchMember) -> str:
-    if member.details.get("is_confirming"):
+    if member.may_have_confirmed:
         return "Unless the node has got its confirmation, it rolls back by itself when its guard expires"
     return "The node rolls back by itself when its guard expires"

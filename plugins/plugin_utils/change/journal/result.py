@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Computes the result of a command from its journal. Nothing here reads a file.
 
-Without an entry ``ENDED``, the result is the one that a killed controller leaves. It stays true up to the next entry
-for which :func:`is_milestone` holds.
+Without a record ``CommandEnded``, the result is the one that a killed controller leaves. It stays true up to the
+next record for which :func:`is_milestone` holds.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from typing import Any
 from ....module_utils.agent.commit_confirm.writes import has_undo
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
-from . import outcomes
-from .entries import JournalEntry, JournalStep, StepStatus
+from . import outcomes, records
+from .entries import JournalEntry, JournalStep
 from .outcomes import Outcome
 from .permission import JournalBatch, first_stop, why_not
 from .progress import PLAYBOOK_WORK, HostProgress
@@ -30,12 +30,16 @@ ANNOUNCED = "announced"
 _COMPLETE = (outcomes.CHANGED, outcomes.UNCHANGED)
 
 
+class EarlierGuard(records.GuardArmed):
+    """A guard that an earlier command has left."""
+
+
 @dataclass
 class CommandResult:
     """What has happened in a command."""
 
-    #: The details of its first entry ``BEGIN``; none if it has no table.
-    begin: Mapping[str, Any] = field(default_factory=dict)
+    #: Its first such record. That has no command if there is no table.
+    begin: records.CommandBegun = records.CommandBegun("", ())
     is_ended: bool = False
     #: All hosts with an entry, and the outcome of those in the table.
     hosts: dict[str, HostProgress] = field(default_factory=lambda: defaultdict(HostProgress))
@@ -51,18 +55,18 @@ class CommandResult:
     @property
     def is_write(self) -> bool:
         """Whether it is the result of a real run of the role or of apply."""
-        return self.begin.get("command") in WRITES and not self.begin["is_check"]
+        return self.begin.command in WRITES and not self.begin.is_check
 
     @property
     def is_complete(self) -> bool:
         """Whether the command has ended, and has done all its work."""
-        done = _COMPLETE if self.begin["command"] in WRITES else (*_COMPLETE, outcomes.ROLLED_BACK)
+        done = _COMPLETE if self.begin.command in WRITES else (*_COMPLETE, outcomes.ROLLED_BACK)
         return self.is_ended and not self.reason and all(outcome.result in done for outcome in self.outcomes.values())
 
     def run_ids(self) -> list[str]:
         """Return the runs that some node may know, the oldest first."""
         known = {turn.run_id for host in self.hosts.values() for turn in host.turns
-                 if turn.member.details.get("may_be_armed") or (turn.member.writes and not self.is_ended)}
+                 if turn.member.may_know_run or (turn.member.turn.writes and not self.is_ended)}
         return [run_id for run_id in self.runs if run_id in known]
 
     def undoable(self) -> dict[str, list[str]]:
@@ -82,19 +86,19 @@ class CommandResult:
 
 def result_of(entries: Sequence[JournalEntry]) -> CommandResult:
     """Return the result since the last one that was printed."""
-    printed = [position for position, entry in enumerate(entries) if entry.step == JournalStep.REPORTED]
+    printed = [position for position, entry in enumerate(entries) if isinstance(entry.record, records.Reported)]
     reader, entries = _Reader(), entries[max(printed, default=-1) + 1:]
     for entry in entries:
         reader.add(entry)
     return reader.result(entries)
 
 
-def is_milestone(current: Sequence[JournalEntry], step: JournalStep) -> bool:
-    """Return whether the result is saved after a step of a batch: at its begin, after its writes, and at its end."""
+def is_milestone(current: Sequence[JournalEntry], record: records.JournalRecord) -> bool:
+    """Return whether the result is saved after a record of a batch: at its begin, after its writes, and at its end."""
     batch = JournalBatch(current)
-    if step == JournalStep.WRITE:
-        return all(JournalStep.WRITE in member.ended for member in batch.members.values() if member.writes)
-    return step == JournalStep.BATCH or not batch.unconfirmed
+    if isinstance(record, records.WriteEnded):
+        return all(member.write for member in batch.members.values() if member.turn.writes)
+    return isinstance(record, records.BatchBegun) or not batch.unconfirmed
 
 
 class _Reader:
@@ -109,35 +113,37 @@ class _Reader:
         self._has_succeeded = self._is_interrupted = False
 
     def add(self, entry: JournalEntry) -> None:
-        step, host, _status, details = entry
-        if step == JournalStep.BEGIN:
-            self._begin(details)
-        elif step == JournalStep.BATCH:
-            self._result.runs[details["run_id"]] = None
-            for member in details["hosts"]:
-                self._result.hosts[member].begin_turn(details["run_id"])
-        elif step == JournalStep.NOTES:
-            self._result.notes += details["lines"]
-            self._is_interrupted |= details.get("is_interrupted", False)
-        elif step == JournalStep.EFFECT:
-            self._effect = details["text"]
-        elif step == JournalStep.ENDED:
-            self._result.is_ended, self._has_succeeded = True, details["has_succeeded"]
-        elif host:
-            self._result.handlers = self._result.handlers or details.get("handlers", {})
-            self._result.hosts[host].add(entry)
-            if _tells_guards(entry):
+        record, host = entry
+        match record:
+            case records.CommandBegun():
+                self._begin(record)
+            case records.BatchBegun():
+                self._result.runs[record.run_id] = None
+                for member in record.hosts:
+                    self._result.hosts[member].begin_turn(record.run_id)
+            case records.Noted():
+                self._result.notes += record.lines
+                self._is_interrupted |= record.is_interrupted
+            case records.RollbackTried():
+                self._effect = record.text
+            case records.CommandEnded():
+                self._result.is_ended, self._has_succeeded = True, record.has_succeeded
+            case records.Told() if not self._result.handlers:
+                self._result.handlers = record.handlers
+        if host:
+            self._result.hosts[host].add(record)
+            if _tells_guards(record):
                 self._answered.add(host)
 
-    def _begin(self, details: Mapping[str, Any]) -> None:
+    def _begin(self, begun: records.CommandBegun) -> None:
         result = self._result
-        if details["command"] not in WRITES or result.begin.get("command") not in WRITES:
-            if result.begin:
+        if begun.command not in WRITES or result.begin.command not in WRITES:
+            if result.begin.command:
                 result.hosts = defaultdict(HostProgress, {name: HostProgress(guards=host.guards)
                                                           for name, host in result.hosts.items()})
-            result.begin, self._listed = details, {}
-        self._listed.update(dict.fromkeys(details["hosts"]))
-        for name in details["hosts"] if details["command"] != ROLE else ():
+            result.begin, self._listed = begun, {}
+        self._listed.update(dict.fromkeys(begun.hosts))
+        for name in begun.hosts if begun.command != ROLE else ():
             result.hosts[name].is_seen, result.hosts[name].work = True, {PLAYBOOK_WORK}
 
     def result(self, entries: Sequence[JournalEntry]) -> CommandResult:
@@ -153,17 +159,18 @@ class _Reader:
             if name in batch.members and batch.unconfirmed and not result.is_ended:
                 result.outcomes[name] = _in_running_batch(host)
             elif host.is_seen or host.left or not self._has_succeeded:
-                result.outcomes[name] = self._outcome(name, host, stop if result.reason else {})
+                result.outcomes[name] = self._outcome(name, host, stop)
         self._keep_earlier_guards()
         return result
 
     def _keep_earlier_guards(self) -> None:
         result = self._result
-        for guard in result.begin.get("earlier_guards", ()):
+        for guard in result.begin.earlier_guards:
             if guard["host"] not in self._answered and _may_remain(guard, result.outcomes.get(guard["host"])):
-                result.hosts[guard["host"]].guards.setdefault(guard["run_id"], guard)
+                result.hosts[guard["host"]].guards.setdefault(guard["run_id"], EarlierGuard(
+                    *(guard[key] for key in ("run_id", "deadline", "controller", "state_dir", "python"))))
 
-    def _outcome(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
+    def _outcome(self, name: str, host: HostProgress, stop: records.Stopped | None) -> Outcome:
         if outcome := host.of_last_turn(self._effect, self._is_interrupted):
             return outcome
         outcome, kept = self._of_steps(name, host, stop), host.kept()
@@ -176,7 +183,7 @@ class _Reader:
             return Outcome(outcomes.INTERRUPTED, f"it keeps its changes ({kept.details}), but {outcome.details}")
         return outcome
 
-    def _of_steps(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome | None:
+    def _of_steps(self, name: str, host: HostProgress, stop: records.Stopped | None) -> Outcome | None:
         """Return the outcome of a host; None if it has done all its work."""
         is_open = not host.is_seen or bool(host.work or host.running)
         if host.outcome:
@@ -184,29 +191,28 @@ class _Reader:
             return host.outcome._replace(result=outcomes.UNREACHABLE) if is_lost else host.outcome
         if not is_open or (self._has_succeeded and not host.left):
             return None
-        if name in stop.get("outcomes", ()):
-            return Outcome(*stop["outcomes"][name])
+        if stop and name in stop.outcomes:
+            return Outcome(*stop.outcomes[name])
         return _left_outcome(host) if host.left else self._unfinished(name, host, stop)
 
-    def _unfinished(self, name: str, host: HostProgress, stop: Mapping[str, Any]) -> Outcome:
+    def _unfinished(self, name: str, host: HostProgress, stop: records.Stopped | None) -> Outcome:
         result = self._result
         if host.running - ({ANNOUNCED} if result.is_ended else set()):
             return Outcome(outcomes.INTERRUPTED, "the run stopped before this node was complete" if result.is_ended
                            else "the run has begun to change it")
-        if "hosts" in stop:
-            is_refused = name in stop["hosts"] and host.is_seen
+        if isinstance(stop, records.Refused):
+            is_refused = name in stop.hosts and host.is_seen
             return Outcome(outcomes.REFUSED, result.reason) if is_refused else Outcome(
                 outcomes.NOT_REACHED, "the run was refused before its turn")
         waiting = "the run has ended before its turn" if result.is_ended else "the run has not come to it yet"
         return Outcome(outcomes.NOT_REACHED, result.reason or waiting)
 
 
-def _tells_guards(entry: JournalEntry) -> bool:
-    """Return whether an entry shows that the command has read the guard of a node, or found none."""
-    if entry.step == JournalStep.GUARD:
-        return bool(entry.details["guard"]["deadline"]) if "guard" in entry.details else (
-            not entry.details.get("was_not_armed"))
-    return entry.step == JournalStep.LOOK and entry.status == StepStatus.PASSED
+def _tells_guards(record: records.JournalRecord) -> bool:
+    """Return whether a record shows that the command has read the guard of a node, or found none."""
+    if isinstance(record, records.GuardArmed):
+        return bool(record.deadline)
+    return isinstance(record, records.GuardEnded) or (isinstance(record, records.Looked) and not record.error)
 
 
 def _may_remain(guard: Mapping[str, Any], outcome: Outcome | None) -> bool:
@@ -229,9 +235,9 @@ def _left_outcome(host: HostProgress) -> Outcome:
 def _in_running_batch(host: HostProgress) -> Outcome:
     run_id = host.turns[-1].run_id
     text = "its batch is being written, so it may have the new rules"
-    if not host.turns[-1].member.details.get("is_guarded", True):
+    if not host.turns[-1].member.turn.is_guarded:
         return Outcome(outcomes.INTERRUPTED, text)
-    deadline = host.guards.get(run_id, {}).get("deadline")
+    deadline = host.guards[run_id].deadline if run_id in host.guards else ""
     when = f"at {deadline}" if deadline else "when it expires"
     return Outcome(outcomes.INTERRUPTED, f"{text}. Unless run {run_id} confirms them, its guard restores the old ones "
                                          f"{when}")
@@ -239,8 +245,8 @@ def _in_running_batch(host: HostProgress) -> Outcome:
 
 def batch_failures(current: Sequence[JournalEntry]) -> dict[str, str]:
     """Return the error of each host of the running batch that is not confirmed, for the message of a task."""
-    result = result_of([*current, JournalEntry(JournalStep.ENDED, details={"has_succeeded": False})])
-    effects = [entry.details["text"] for entry in current if entry.step == JournalStep.EFFECT]
+    result = result_of([*current, JournalEntry(records.CommandEnded(has_succeeded=False))])
+    effects = [record.text for record, _host in current if isinstance(record, records.RollbackTried)]
     messages = {}
     for name in JournalBatch(current).unconfirmed:
         outcome = result.hosts[name].of_last_turn("") or Outcome("", "it has left the run before its confirmation")

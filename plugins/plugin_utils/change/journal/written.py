@@ -16,22 +16,22 @@ from ....module_utils.system.system_change import system_changes_in
 from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.report.results import error_of
-from .entries import JournalStep, StepStatus, all_entries, enter
+from .entries import all_entries, enter
+from .records import AddressesHeld, StepEnded, StepSent
 from .result import describe_written
 
 
 def entered_step(host: str, name: str, run: Callable[[], dict[str, Any]], title: str = "") -> dict[str, Any]:
     """Return the result of a step without a guard, which is entered before and after it. ``title`` begins its error."""
-    enter(JournalStep.UNGUARDED, host, StepStatus.SENT, name=name)
+    enter(StepSent(name), host)
     try:
         result = run()
     except AnsibleError as error:
-        enter(JournalStep.UNGUARDED, host, StepStatus.FAILED, name=name, error=f"{title}{error.message}")
+        enter(StepEnded(name, error=f"{title}{error.message}"), host)
         raise
-    failure = {"error": f"{title}{error_of(result)}"} if result.get("failed") else {}
-    enter(JournalStep.UNGUARDED, host, StepStatus.FAILED if failure else StepStatus.PASSED, name=name,
-          changed=bool(result.get("changed")) and not result.get("rolled_back"), only_stored=only_stores(result),
-          system=system_changes_in(result), **failure)
+    enter(StepEnded(name, error=f"{title}{error_of(result)}" if result.get("failed") else "",
+                    is_changed=bool(result.get("changed")) and not result.get("rolled_back"),
+                    only_stores=only_stores(result), system=system_changes_in(result)), host)
     return result
 
 
@@ -40,7 +40,7 @@ def note_addresses(host: str, result: Mapping[str, Any], is_check: bool) -> None
     if HELD_ADDRESSES not in result:
         return
     before, after = result[HELD_ADDRESSES]
-    enter(JournalStep.ADDRESSES, host, before=before, after=before if is_check else after)
+    enter(AddressesHeld(before, before if is_check else after), host)
     if not is_check and (removed := [address for address in before if address not in after]):
         # A controller that is killed cannot say this at its end.
         show(printable(f"Floating IP {first_names(removed)}: removed from {host}."))

@@ -17,6 +17,7 @@ from ...common.runtime.running_playbook import pending_handlers, running_play_id
 from ...common.variables.settings import Options
 from ..journal.entries import JournalStep, current_entries, enter
 from ..journal.permission import JournalBatch, first_stop, untold_refusal, why_not
+from ..journal.records import Refused, Stopped, Told
 from ..judge.gate import Gate
 from .host_record import HostRecord, digest_of
 
@@ -67,7 +68,7 @@ class StoppedError(AnsibleActionFail):  # type: ignore[misc]
 
 def note_refusal(hosts: Iterable[str], reason: str, outcomes: Mapping[str, Sequence[str]] | None = None) -> None:
     """Stop all later writes of the command, because these hosts are refused. ``outcomes``: those with own reasons."""
-    enter(JournalStep.STOP, reason=reason, hosts=list(hosts), outcomes=outcomes or {}, play=running_play_id())
+    enter(Refused(reason, running_play_id(), outcomes or {}, list(hosts)))
 
 
 def stop_unless_allowed(host: str, step: JournalStep, task: Any) -> None:
@@ -82,7 +83,7 @@ def stop_unless_allowed(host: str, step: JournalStep, task: Any) -> None:
 def stop_in_later_play(host: str, task: Any) -> None:
     """The same for a user's own task. Within the play that has stopped, its rescue section may repair the node."""
     entries = current_entries()
-    if (first_stop(entries) or JournalBatch(entries).details).get("play") not in (None, running_play_id()):
+    if (first_stop(entries) or JournalBatch(entries).begun).play != running_play_id():
         stop_unless_allowed(host, JournalStep.UNGUARDED, task)
 
 
@@ -90,6 +91,6 @@ def note_told(host: str) -> None:
     """Enter that a task of a host fails because of a stop. That can end its play, whose handlers then do not run."""
     entries = current_entries()
     if not first_stop(entries):
-        enter(JournalStep.STOP, reason=why_not(entries, host, JournalStep.BATCH), play=running_play_id())
-    is_first = all(entry.step != JournalStep.TOLD for entry in entries)
-    enter(JournalStep.TOLD, host, handlers=pending_handlers() if is_first else {})
+        enter(Stopped(why_not(entries, host, JournalStep.BATCH), running_play_id()))
+    is_first = not any(isinstance(entry.record, Told) for entry in entries)
+    enter(Told(pending_handlers() if is_first else {}), host)

@@ -37,8 +37,9 @@ from ...common.variables.variable_values import (
     warn_about_unused_entries,
     warn_about_window_variables,
 )
-from ..journal.entries import JournalStep, StepStatus, all_entries, current_entries, enter
+from ..journal.entries import JournalStep, all_entries, current_entries, enter
 from ..journal.permission import untold_refusal, why_not
+from ..journal.records import Looked
 from ..journal.result import ROLE, written_modules
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import STORED, HostRecord, ReviewStage
@@ -118,10 +119,8 @@ class HostReview:
         known = {step: of_step.result for step, of_step in record.results.items()}
         work = [step for step in record.steps if step != STORED and (
             step not in known or known[step].get("changed") or known[step].get("failed"))]
-        details: dict[str, Any] = {"work": work, "error": record.error, "refused": record.is_refused}
-        if known or record.other_guard:
-            details["has_other_guard"] = bool(record.other_guard)
-        enter(JournalStep.LOOK, self._host, StepStatus.FAILED if record.error else StepStatus.PASSED, **details)
+        has_other_guard = bool(record.other_guard) if known or record.other_guard else None
+        enter(Looked(work, record.error, record.is_refused, has_other_guard), self._host)
 
     def _look(self, role: RoleSteps) -> dict[str, Any]:
         record = self._record

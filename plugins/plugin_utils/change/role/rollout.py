@@ -16,8 +16,9 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.output import show_report
 from ...common.report.values import first_of
 from ...common.runtime.private_names import hide_source, task_of
-from ..journal.entries import JournalStep, StepStatus, all_entries, current_entries, enter
+from ..journal.entries import JournalStep, all_entries, current_entries, enter
 from ..journal.permission import first_stop
+from ..journal.records import Looked, RunNamed
 from ..journal.result import batch_failures
 from ..look.clearance import note_refusal, note_told, stop_unless_allowed
 from ..look.host_record import HostRecord
@@ -86,8 +87,8 @@ def _choose_next_canary(role: RoleSteps) -> bool:
 
 def _is_blocked(use: ReviewedUse) -> bool:
     """Refuse the run if the verdict has counted on rules that the guard of another run will undo."""
-    is_guarded = {entry.host: entry.details["has_other_guard"] for entry in all_entries()
-                  if "has_other_guard" in entry.details}
+    is_guarded = {host: record.has_other_guard for record, host in all_entries()
+                  if isinstance(record, Looked) and record.has_other_guard is not None}
     guarded = sorted(filter(is_guarded.get, use.hosts))
     if guarded:
         message = printable(f"The guard of another run is armed on {compact_hosts(guarded)}, so this run writes "
@@ -103,7 +104,7 @@ def _run_of(records: Sequence[HostRecord], guard_seconds: int) -> str:
     run_id, earlier = next(reversed(runs.runs_of_role().items()), ("", []))
     if not run_id or not reach.keys().isdisjoint(earlier):
         run_id, earlier = runs.new_run_id(), []
-    enter(JournalStep.RUN, run_id=run_id, hosts=list(reach))
+    enter(RunNamed(run_id, list(reach)))
     reach.update({host: Reach(*HostRecord.read(host).write.reach) for host in earlier})
     announce_run(run_id, guard_seconds, rollback_commands(run_id, reach))
     return run_id
@@ -114,12 +115,11 @@ def enter_batch(role: RoleSteps) -> None:
     write, task = role.record.write, task_of(role.action)
     name = f"{role.record.review} {min(write.batch)}"
     with ReviewStore.locked():
-        if running_batch().details.get("name") != name:
+        if running_batch().begun.name != name:
             stop_unless_allowed(role.host, JournalStep.BATCH, task)
             RunningBatch(write.batch, write.forks).begin(write.run_id, is_canary=write.is_first, name=name)
     write.batch = []
     role.record.save()
-    enter(JournalStep.PREPARE, role.host, StepStatus.SENT)
 
 
 def end_batch(role: RoleSteps, is_first: bool = False) -> dict[str, Any]:

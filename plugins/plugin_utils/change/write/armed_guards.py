@@ -26,9 +26,10 @@ from ...common.node.running_guards import RUNNING_GUARDS
 from ...common.report.host_ranges import compact_hosts
 from ...common.runtime.python import USED_PYTHON
 from ...common.runtime.transfer import remote_state_dir
-from ..journal.entries import JournalStep, enter
+from ..journal.entries import enter
 from ..journal.progress import HostProgress
-from ..journal.result import CommandResult
+from ..journal.records import ArmingFailed, GuardArmed, GuardEnded
+from ..journal.result import CommandResult, EarlierGuard
 from .commands import Reach, confirm_command, console_command, rollback_commands
 
 
@@ -39,16 +40,15 @@ def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
     is_arming = state == "armed" and not check_mode
     if is_arming:
         # The node may arm the guard although its answer never arrives.
-        note_guard(host, {"run_id": run_id, "controller": arguments["controller"],
-                          "state_dir": remote_state_dir(arguments).path, "deadline": ""})
+        enter(GuardArmed(run_id, "", arguments["controller"], remote_state_dir(arguments).path), host)
     result = run_module()
     if result.get("failed") and is_arming:
-        enter(JournalStep.GUARD, host, ended=run_id, was_not_armed=True)
+        enter(ArmingFailed(run_id), host)
     guard = result.get("status", result).get("guard")
     if guard and state in ("armed", "gathered"):
         note_guard(host, guard)
     elif not (result.get("failed") or check_mode):
-        enter(JournalStep.GUARD, host, ended=run_id)
+        enter(GuardEnded(run_id), host)
         RUNNING_GUARDS.discard(host)
     return result
 
@@ -64,13 +64,13 @@ def user_and_host() -> str:
 
 def note_guard(host: str, guard: Mapping[str, Any]) -> None:
     """Note an armed guard, so that the run ends with the commands to confirm it and to roll it back."""
-    enter(JournalStep.GUARD, host, guard=guard)
+    enter(GuardArmed(guard["run_id"], guard["deadline"], guard["controller"], guard["state_dir"]), host)
 
 
 def saved_guards(result: CommandResult) -> list[dict[str, Any]]:
     """Return the guards that are still armed, as ``result.json`` has them."""
-    return [{"host": host, "run_id": run_id, "expires": guard["deadline"] or None, "controller": guard["controller"],
-             "state_dir": guard["state_dir"] or None, "python": _python_of(host, guard)}
+    return [{"host": host, "run_id": run_id, "expires": guard.deadline or None, "controller": guard.controller,
+             "state_dir": guard.state_dir or None, "python": _python_of(host, guard)}
             for host, progress in result.hosts.items() for run_id, guard in progress.guards.items()]
 
 
@@ -85,8 +85,8 @@ def earlier_guards(path: str) -> list[dict[str, Any]]:
     return []
 
 
-def _python_of(host: str, guard: Mapping[str, Any]) -> str | None:
-    return guard.get("python") or USED_PYTHON.get(host) or None
+def _python_of(host: str, guard: GuardArmed) -> str | None:
+    return guard.python or USED_PYTHON.get(host) or None
 
 
 def describe_guards(result: CommandResult) -> Iterator[str]:
@@ -94,8 +94,7 @@ def describe_guards(result: CommandResult) -> Iterator[str]:
     groups = defaultdict(list)
     for host, progress in sorted(result.hosts.items()):
         for guard in progress.guards.values():
-            groups[guard["run_id"], guard["controller"], guard["state_dir"], bool(guard["deadline"]),
-                   "is_earlier" in guard].append(host)
+            groups[guard.run_id, guard.controller, guard.state_dir, bool(guard.deadline), type(guard)].append(host)
     for (run_id, controller, state_dir, is_certain, _is_earlier), hosts in groups.items():
         subject = f"{compact_hosts(hosts)}: the guard of run {run_id}{f' from {controller}' if controller else ''}"
         yield f"{subject} {_state_of([result.hosts[host].guards[run_id] for host in hosts])}"
@@ -107,13 +106,13 @@ def describe_guards(result: CommandResult) -> Iterator[str]:
             yield f"  {confirm_command(run_id, hosts, state_dir)}"
 
 
-def _state_of(guards: Sequence[Mapping[str, Any]]) -> str:
+def _state_of(guards: Sequence[GuardArmed]) -> str:
     """Return what is known about the guards of one run, which differ only in their deadlines."""
-    first, last = (pick(guard["deadline"] for guard in guards) for pick in (min, max))
+    first, last = (pick(guard.deadline for guard in guards) for pick in (min, max))
     if not first:
         return "may be armed: the node has not answered. Until it expires, no other run can write."
     when = f"at {first}" if first == last else f"between {first} and {last}"
-    if "is_earlier" in guards[0]:
+    if isinstance(guards[0], EarlierGuard):
         return ("was left armed by an earlier command, and this one has not seen it end. It is set to restore the old "
                 f"rules {when}, by the node's clock.")
     return f"is armed. Unless the run is confirmed, it restores the old rules {when}, by the node's clock."
@@ -125,8 +124,8 @@ def console_lines(result: CommandResult, run_id: str, hosts: Sequence[str]) -> I
     for host in hosts:
         guard = result.hosts[host].guards.get(run_id)
         # The result of an older release has no state directory.
-        if guard and guard["state_dir"]:
-            command = console_command(run_id, _python_of(host, guard) or "python3", guard["state_dir"])
+        if guard and guard.state_dir:
+            command = console_command(run_id, _python_of(host, guard) or "python3", guard.state_dir)
             hosts_by_command[command].append(host)
     for command, names in hosts_by_command.items():
         yield f"Or without the network, as root on the console of {compact_hosts(names)}:"
@@ -143,6 +142,6 @@ def describe_running_guards(result: CommandResult) -> Iterator[str]:
 
 def undo_commands(result: CommandResult, run_id: str, hosts: Sequence[str]) -> list[str]:
     """Return the commands that undo a run on some hosts."""
-    reach = {host: Reach(*(result.hosts[host].turns[-1].member.details.get("reach", ())
-                           if result.hosts[host].turns else ())) for host in hosts}
+    turns = {host: result.hosts[host].turns for host in hosts}
+    reach = {host: Reach(*own[-1].member.turn.reach) if own else Reach() for host, own in turns.items()}
     return rollback_commands(run_id, reach)

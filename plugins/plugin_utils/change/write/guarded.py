@@ -31,7 +31,8 @@ from ...common.report.results import UNREACHABLE, error_of
 from ...common.runtime.private_names import connection_of, hide_source, task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.variables.settings import Options
-from ..journal.entries import JournalStep, StepStatus, current_entries
+from ..journal import records
+from ..journal.entries import JournalStep, current_entries, enter
 from ..journal.permission import JournalBatch, why_not
 from ..look.connection import reconnect
 from ..look.host_record import PACKAGES
@@ -79,8 +80,8 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, folde
     """
     changes = [module.name for module in record.modules if module.changed]
     is_real = bool(changes or record.sets_sysctls) and not task_of(modules.action).check_mode
-    begun, start = running_batch(), time.monotonic()
-    batch, writes, is_guarded = RunningBatch.of(begun), bool(changes) or is_real, is_real and window.has_guard
+    running, start = running_batch(), time.monotonic()
+    batch, writes, is_guarded = RunningBatch.of(running), bool(changes) or is_real, is_real and window.has_guard
     has_trials = is_real and window.tries_connections and ChangeKind.of(record) < ChangeKind.NO_RULES
     probes, probe_tasks = (window.probes, window.probe_tasks) if is_real else ([], "")
     seconds = max(LEAST_SECONDS, window.guard_seconds(batch.waves) / batch.waves * _SHARE_OF_GUARD)
@@ -89,12 +90,12 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, folde
     if is_guarded:
         # The write plans again, as the look did, and the connections are repeated after it.
         batch.warn_if_too_slow(window, modules.record.seconds + time.monotonic() - start)
-        _note_run(folder, begun.details["run_id"], modules.host)
-    enter_of_batch(JournalStep.PREPARE, modules.host, writes=writes, is_guarded=is_guarded, has_trials=has_trials,
-                   checks=len(probes) + bool(probe_tasks) + has_trials, marks=marks_of(record.modules),
-                   reach=modules.record.write.reach, system=_system_changes(modules))
+        _note_run(folder, running.begun.run_id, modules.host)
+    enter_of_batch(records.Prepared(writes, is_guarded, has_trials, len(probes) + bool(probe_tasks),
+                                    marks_of(record.modules), modules.record.write.reach, _system_changes(modules)),
+                   modules.host)
     return {"changes": changes, "probes": probes, "probe_tasks": probe_tasks, "writes": writes,
-            "has_trials": has_trials, "has_partner": modules.host in begun.details["partners"]}
+            "has_trials": has_trials, "has_partner": modules.host in running.begun.partners}
 
 
 def _system_changes(modules: NodeModules) -> list[SystemChange]:
@@ -122,27 +123,27 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
     batch = JournalBatch(entries)
     if reason := why_not(entries, modules.host, JournalStep.WRITE):
         return {"failed": True, "msg": reason, "is_held_back": True}
-    if _has_trials(batch) and (refusal := refused_task(problem_before_write())):
+    if batch.has_trials and (refusal := refused_task(problem_before_write())):
         return refusal
     seconds, start = window.guard_seconds(RunningBatch.of(batch).waves), time.monotonic()
     results: _Results = {}
-    run_id, is_guarded = batch.details["run_id"], batch.members[modules.host].details["is_guarded"]
+    run_id, is_guarded = batch.begun.run_id, batch.members[modules.host].turn.is_guarded
     demands = Demands(is_judged_later=False, guard=run_id if window.has_guard else "", is_pinned=bool(window.plan_name))
     try:
         steps = _guarded_steps(modules, demands)
         if window.has_guard:
             arming = {"state": "armed", "timeout": seconds, "controller": user_and_host(), **agent_arguments()}
             steps = {GUARD: _guard_options(modules, run_id, arming), **steps}
-        enter_of_batch(JournalStep.WRITE, modules.host, StepStatus.SENT, may_be_armed=is_guarded)
+        enter(records.WriteSent(), modules.host)
         failure = _run_steps(modules, steps, results, plans, _own_trials(batch, modules.host))
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     # If the answer of the node is lost, it may have armed the guard.
     may_be_armed = not results[GUARD].get("failed") if GUARD in results else modules.steps.has_reached_node
     result = _task_result(modules, results, failure)
-    enter_of_batch(JournalStep.WRITE, modules.host, StepStatus.FAILED if failure else StepStatus.PASSED,
-                   may_be_armed=is_guarded and may_be_armed, changes=_changes_in(results)["changes"],
-                   only_stored=[step for step, known in results.items() if only_stores(known)])
+    only_stored = [step for step, known in results.items() if only_stores(known)]
+    enter_of_batch(records.WriteEnded(bool(failure), is_guarded and may_be_armed, _changes_in(results)["changes"],
+                                      only_stored), modules.host)
     record.forget_results()
     record.written.update({} if failure else {**result.get("modules", {}), **_of_other_steps(results)})
     record.save()
@@ -154,12 +155,8 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
     return result
 
 
-def _has_trials(batch: JournalBatch) -> bool:
-    return any(member.details.get("has_trials") for member in batch.members.values())
-
-
 def _own_trials(batch: JournalBatch, host: str) -> dict[str, Any] | None:
-    return trials_for_guard(host, batch.details["run_id"]) if batch.members[host].details["has_trials"] else None
+    return trials_for_guard(host, batch.begun.run_id) if batch.members[host].turn.has_trials else None
 
 
 def _guarded_steps(modules: NodeModules, demands: Demands) -> dict[str, Options]:
@@ -240,28 +237,27 @@ def confirm_write(modules: NodeModules) -> dict[str, Any]:
     record, task, entries = modules.record, task_of(modules.action), current_entries()
     batch = JournalBatch(entries)
     member = batch.members[modules.host]
-    if not member.details["is_guarded"]:
+    if not member.turn.is_guarded:
         return shown_as_skipped()
     if problem := why_not(entries, modules.host, JournalStep.CONFIRM) or (
-            _has_trials(batch) and problem_after_write(modules.action, modules.variables)):
+            batch.has_trials and problem_after_write(modules.action, modules.variables)):
         hide_source(task)
         return {"failed": True, "msg": problem}
-    steps = {GUARD: _guard_options(modules, batch.details["run_id"], {"state": "confirmed"}),
+    steps = {GUARD: _guard_options(modules, batch.begun.run_id, {"state": "confirmed"}),
              **modules.steps.guesses([PERSISTENCE] if PERSISTENCE in record.steps else [])}
     results: _Results = {}
-    enter_of_batch(JournalStep.CONFIRM, modules.host, StepStatus.SENT, is_confirming=True)
+    enter(records.ConfirmSent(), modules.host)
     try:
         # The write has closed the connection before. Each further one counts if the node limits its logins.
-        if member.details["checks"] > member.details["has_trials"]:
+        if member.turn.probes:
             reconnect(connection_of(modules.action))
         failure = _run_steps(modules, steps, results)
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     if GUARD in results and not results[GUARD].get("failed"):
-        enter_of_batch(JournalStep.CONFIRM, modules.host, wrote=results[GUARD].get("wrote", [RULES]))
+        enter_of_batch(records.Confirmed(results[GUARD].get("wrote", [RULES])), modules.host)
     else:
-        # Without an answer, the node may have confirmed.
-        enter_of_batch(JournalStep.CONFIRM, modules.host, StepStatus.FAILED, is_confirming=GUARD not in results)
+        enter(records.ConfirmFailed(is_answer_lost=GUARD not in results), modules.host)
         if not failure.get("unreachable_node"):
             failure["msg"] = f"{task.name}: {failure['msg'].removeprefix(f'{GUARD}: ')}"
     record.forget_results()

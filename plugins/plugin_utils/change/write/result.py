@@ -30,8 +30,9 @@ from ...common.runtime.running_playbook import RunState
 from ...common.runtime.task_result import masked
 from ...common.variables.settings import Variables
 from ..journal import outcomes
-from ..journal.entries import JournalEntry, JournalStep, all_entries, enter, saving_lock
+from ..journal.entries import JournalEntry, all_entries, enter, saving_lock
 from ..journal.outcomes import OutcomeTable
+from ..journal.records import CommandBegun, CommandEnded, Left, Reported
 from ..journal.result import APPLY, CommandResult, result_of
 from ..records.statistics import write_statistics
 from .armed_guards import (
@@ -72,8 +73,7 @@ def begin_result(command: str, hosts: Sequence[str], variables: Variables, is_ch
     folder = "" if is_check else attempts_directory(variables, may_create_default=True)
     is_wanted = command == APPLY or bool(attempts_directory(variables, may_create_default=False))
     guards = earlier_guards(os.path.join(folder, f"{_NAME}.json")) if folder else []
-    enter(JournalStep.BEGIN, command=command, hosts=hosts, folder=folder, earlier_guards=guards,
-          is_wanted=is_wanted, is_check=is_check, time=time.time())
+    enter(CommandBegun(command, hosts, is_check, time.time(), folder, is_wanted, guards))
     save_running_result()
 
 
@@ -88,9 +88,8 @@ def save_running_result() -> None:
 def _ended(run: RunState, has_succeeded: bool) -> CommandResult:
     """Return the result of a command that ends now. Ansible runs no task on a host that it has lost."""
     unreachable = run.unreachable_hosts()
-    left = [JournalEntry(JournalStep.LEFT, host, details={"is_unreachable": host in unreachable})
-            for host in run.failed_hosts() or ()]
-    return result_of([*all_entries(), *left, JournalEntry(JournalStep.ENDED, details={"has_succeeded": has_succeeded})])
+    left = [JournalEntry(Left(host in unreachable), host) for host in run.failed_hosts() or ()]
+    return result_of([*all_entries(), *left, JournalEntry(CommandEnded(has_succeeded))])
 
 
 def result_statistics(run: RunState) -> dict[str, Any]:
@@ -104,14 +103,14 @@ def result_statistics(run: RunState) -> dict[str, Any]:
 def finish_result(run: RunState, has_succeeded: bool) -> LastLines:
     """Save the result of a command that has ended, and return its lines. A later playbook gets a new result."""
     result = _ended(run, has_succeeded)
-    enter(JournalStep.REPORTED)
+    enter(Reported())
     lines = []
-    if result.begin:
+    if result.begin.command:
         senders = take_senders()
         tried, advice = summarise_trials(senders), list(_advice(result))
         content = {"expectations": [line.strip() for line in tried], "trials": trial_data(senders), "advice": advice}
         advice = [*advice, *_save_last(result, content)]
-        lines = OutcomeTable(result.outcomes, result.begin["is_check"]).format(Display().columns).splitlines()
+        lines = OutcomeTable(result.outcomes, result.begin.is_check).format(Display().columns).splitlines()
         for paragraph in filter(None, (tried, advice)):
             lines += ["", *paragraph]
     return LastLines(list(map(masked, result.notes)), list(describe_guards(result)), lines, _stranded(result))
@@ -154,7 +153,7 @@ def _undo_advice(result: CommandResult, is_undone: bool) -> Iterator[str]:
         return
     for run_id, hosts in result.undoable().items():
         # Rollback has the same hosts as apply.
-        is_whole = result.is_complete and result.begin["command"] == APPLY
+        is_whole = result.is_complete and result.begin.command == APPLY
         commands = [rollback_command(run_id)] if is_whole else undo_commands(result, run_id, hosts)
         purpose = "undo this run" if result.is_complete else (
             f"take {compact_hosts(hosts)} back{', too' if is_undone else ''}")
@@ -163,7 +162,7 @@ def _undo_advice(result: CommandResult, is_undone: bool) -> Iterator[str]:
 
 def _folder_of(result: CommandResult) -> str:
     """Return where a result is saved. A role without changes creates no directory that the user has not named."""
-    return str(result.begin["folder"]) if result.begin and (result.runs or result.begin["is_wanted"]) else ""
+    return result.begin.folder if result.runs or result.begin.is_wanted else ""
 
 
 def _save_last(result: CommandResult, content: Mapping[str, Any]) -> list[str]:
@@ -174,9 +173,8 @@ def _save_last(result: CommandResult, content: Mapping[str, Any]) -> list[str]:
     try:
         path = _save(result, folder, content)
         if result.is_write:
-            marks: dict[str, list[str]] = {
-                name: host.turns[-1].member.details.get("marks", []) if host.turns else []
-                for name, host in result.hosts.items()}
+            marks = {name: host.turns[-1].member.turn.marks if host.turns else ()
+                     for name, host in result.hosts.items()}
             undone = {host: (marks[host], masked(result.outcomes[host].details))
                       for host in _hosts_with(result, *_UNDONE)}
             note_outcomes(folder, "".join(result.run_ids()[-1:]), undone,
@@ -192,7 +190,7 @@ def _save(result: CommandResult, folder: str, of_end: Mapping[str, Any]) -> str:
     os.makedirs(folder, mode=0o700, exist_ok=True)
     WRITE_RESULT.check_replaceable(json_path)
     content = {
-        "command": result.begin["command"], "started": format_time(result.begin["time"]),
+        "command": result.begin.command, "started": format_time(result.begin.time),
         "ended": format_time(time.time()) if result.is_ended else None, "complete": result.is_complete,
         "run_ids": result.run_ids(), "notes": list(map(masked, result.notes)),
         "hosts": {host: outcome._replace(details=masked(outcome.details))._asdict()

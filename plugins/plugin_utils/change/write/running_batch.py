@@ -19,8 +19,9 @@ from ....module_utils.messages import printable
 from ...common.report.host_ranges import compact_hosts
 from ...common.runtime.running_playbook import running_play_id
 from ...common.variables.settings import Variables
-from ..journal.entries import JournalStep, StepStatus, current_entries, enter
+from ..journal.entries import current_entries, enter
 from ..journal.permission import JournalBatch
+from ..journal.records import BatchBegun, JournalRecord
 from ..journal.result import is_milestone
 from ..pin.window import Window
 from ..pin.window_settings import GUARD_TIMEOUT, SERIAL, WindowSettings
@@ -47,16 +48,15 @@ class RunningBatch(NamedTuple):
     @classmethod
     def of(cls, batch: JournalBatch) -> RunningBatch:
         """Return the hosts and forks of a batch in the journal."""
-        return cls(batch.details["hosts"], batch.details["forks"])
+        return cls(batch.begun.hosts, batch.begun.forks)
 
     def begin(self, run_id: str, is_canary: bool, name: str = "") -> None:
         """Make this the running batch. ``name``: tells it from the batch before it."""
-        moves, earlier = ReviewStore.read().verdict_notes.moves.values(), running_batch().details
+        moves, earlier = ReviewStore.read().verdict_notes.moves.values(), running_batch().begun
         partners = {host: group for group in groups_of(self.hosts, moves) for host in group if len(group) > 1}
-        canaries = earlier.get("canaries", 0) + 1 if is_canary and needs_canary() else int(is_canary)
+        canaries = earlier.canaries + 1 if is_canary and needs_canary() else int(is_canary)
         put_senders_aside()
-        enter_of_batch(JournalStep.BATCH, hosts=self.hosts, forks=self.forks, run_id=run_id, name=name,
-                       partners=partners, canaries=canaries, play=running_play_id())
+        enter_of_batch(BatchBegun(self.hosts, run_id, partners, self.forks, name, canaries, running_play_id()))
 
     @property
     def waves(self) -> int:
@@ -82,10 +82,10 @@ def running_batch() -> JournalBatch:
     return JournalBatch(current_entries())
 
 
-def enter_of_batch(step: JournalStep, host: str = "", status: StepStatus = StepStatus.PASSED, **details: Any) -> None:
+def enter_of_batch(record: JournalRecord, host: str = "") -> None:
     """Add an entry of the running batch, and save the result if the saved one is no longer enough."""
-    enter(step, host, status, **details)
-    if status != StepStatus.SENT and is_milestone(current_entries(), step):
+    enter(record, host)
+    if is_milestone(current_entries(), record):
         save_running_result()
 
 
@@ -94,7 +94,7 @@ def needs_canary() -> str:
     senders = senders_of_batch()
     if lacks_evidence(senders):
         reason = "The source pods of an expectation have ended during the last write"
-    elif 0 < running_batch().details.get("canaries", 0) < _MOST_CANARIES and had_no_connection(senders):
+    elif 0 < running_batch().begun.canaries < _MOST_CANARIES and had_no_connection(senders):
         reason = "No connection has worked on the canary before its write"
     else:
         return ""

@@ -33,7 +33,8 @@ from ...common.files import write_private
 from ...common.report.host_ranges import compact_hosts
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
-from ..journal.entries import JournalStep, all_entries
+from ..journal.entries import all_entries
+from ..journal.records import RunNamed
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"
@@ -131,9 +132,9 @@ def last_run_on(folder: str, hosts: Collection[str]) -> str:
 def runs_of_role() -> dict[str, list[str]]:
     """Return the hosts of each run that the role has named in this command, the oldest run first."""
     hosts_by_run: dict[str, list[str]] = {}
-    for entry in all_entries():
-        if entry.step == JournalStep.RUN:
-            hosts_by_run.setdefault(entry.details["run_id"], []).extend(entry.details["hosts"])
+    for record, _host in all_entries():
+        if isinstance(record, RunNamed):
+            hosts_by_run.setdefault(record.run_id, []).extend(record.hosts)
     return hosts_by_run
 
 

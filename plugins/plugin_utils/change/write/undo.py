@@ -9,11 +9,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from ...common.report.host_ranges import compact_hosts
+from ...common.report.results import error_of
 from ...common.runtime.time_limit import TIMED_OUT
-from ..journal.entries import JournalStep, StepStatus, enter
+from ..journal.entries import enter
+from ..journal.records import UndoCause, UndoEnded, UndoSent
 from ..look.modules import NodeModules
 from .running_batch import running_batch
 from .trials.steps import note_effect
+
+#: The keys with which the result of a failed task tells its cause.
+_CAUSES = {"unreachable_node": UndoCause.UNREACHABLE, "is_held_back": UndoCause.HELD_BACK, "refused": UndoCause.REFUSED}
 
 
 def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, Any]:
@@ -21,10 +26,10 @@ def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, An
     batch, result = running_batch(), failure["result"]
     member = batch.members[modules.host]
     delay = _delay_of_batch(modules.host) if member.may_be_armed else ""
-    enter(JournalStep.UNDO, modules.host, StepStatus.SENT, error=_error_of_task(failure).removesuffix(".") + delay,
-          **{name: True for name in ("refused", "unreachable_node", "is_held_back") if result.get(name)})
-    shown = _roll_back(modules, {"run_id": batch.details["run_id"]} if member.may_be_armed else {})
-    tries_again = member.may_be_armed and member.details["has_trials"]
+    cause = next((cause for key, cause in _CAUSES.items() if result.get(key)), UndoCause.FAILED)
+    enter(UndoSent(_error_of_task(failure).removesuffix(".") + delay, cause), modules.host)
+    shown = _roll_back(modules, {"run_id": batch.begun.run_id} if member.may_be_armed else {})
+    tries_again = member.may_be_armed and member.turn.has_trials
     if tries_again:
         note_effect()
     return {**shown, "tries_again": tries_again}
@@ -36,9 +41,9 @@ def take_back(modules: NodeModules) -> dict[str, Any]:
     partners = batch.stranded_partners(modules.host)
     if not partners:
         return {}
-    enter(JournalStep.UNDO, modules.host, StepStatus.SENT, takes_back=True,
-          error=f"it shares a floating IP with {compact_hosts(partners)}, which is not confirmed")
-    return _roll_back(modules, {"run_id": batch.details["run_id"], "undo_confirmed": True})
+    error = f"it shares a floating IP with {compact_hosts(partners)}, which is not confirmed"
+    enter(UndoSent(error, UndoCause.PARTNER), modules.host)
+    return _roll_back(modules, {"run_id": batch.begun.run_id, "undo_confirmed": True})
 
 
 def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -46,10 +51,8 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, 
     modules.record.written = {}
     modules.record.save()
     result = modules.guard({"state": "rolled_back", **arguments}) if arguments else {}
-    enter(JournalStep.UNDO, modules.host, StepStatus.FAILED if result.get("failed") else StepStatus.PASSED,
-          rollback={key: result[key] for key in ("failed", "msg", "is_confirmed", "not_restored", "reason")
-                    if key in result},
-          has_timed_out=modules.host in TIMED_OUT)
+    enter(UndoEnded(error_of(result), bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
+                    result.get("not_restored") or (), result.get("reason") or ""), modules.host)
     return {key: value for key, value in result.items() if key in ("changed", "diff", "warnings")}
 
 

@@ -38,8 +38,9 @@ from ....common.runtime.templating import evaluate
 from ....common.variables.expect_variables import requested_entry
 from ....common.variables.host_variables import variables_by_host
 from ....common.variables.settings import KUBE_PROXY, Variables
-from ...journal.entries import JournalStep, current_entries, enter
+from ...journal.entries import current_entries, enter
 from ...journal.permission import JournalBatch
+from ...journal.records import RollbackTried
 from ...look.connection import server_of
 from ...look.exported_pods import pool_networks_in
 from ...look.host_steps import with_cached_cluster
@@ -131,9 +132,8 @@ def _guard_of(sender: SenderTrials, phase: str, variables: Variables) -> dict[st
     if (sender.kind, phase) != (SenderKind.WRITER, TrialPhase.AFTER) or not _can_break(sender):
         return {}
     batch = JournalBatch(current_entries())
-    details = batch.members[sender.host].details
-    return {"run_id": batch.details["run_id"], "state_dir": variables.read("node_state_dir"),
-            "has_probes": details["checks"] > details["has_trials"]}
+    return {"run_id": batch.begun.run_id, "state_dir": variables.read("node_state_dir"),
+            "has_probes": bool(batch.members[sender.host].turn.probes)}
 
 
 def controller_for(action: Any, variables: Variables, orders: Sequence[TrialSet]) -> SenderTrials:
@@ -197,7 +197,7 @@ def note_effect() -> None:
     """Enter whether the broken connections work again, as far as that is known."""
     with ReviewStore.locked():
         if text := effect_of_rollback(senders_of_batch()):
-            enter(JournalStep.EFFECT, text=text)
+            enter(RollbackTried(text))
 
 
 def _is_lost() -> bool:
