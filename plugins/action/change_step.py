@@ -16,7 +16,6 @@ from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.pin.window import Window
 from ..plugin_utils.change.role.guarded import begin_role_write, write_role_rules
 from ..plugin_utils.change.role.host_tasks import HostReview
-from ..plugin_utils.change.role.module_task import summarised_warnings
 from ..plugin_utils.change.role.rollout import end_batch, own_batch
 from ..plugin_utils.change.role.steps import RoleSteps
 from ..plugin_utils.change.write.guarded import confirm_write, write_rules
@@ -26,7 +25,6 @@ from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
 from ..plugin_utils.change.write.undo import take_back, undo_write
 from ..plugin_utils.common.arguments import documented_arguments
-from ..plugin_utils.common.report.repeats import without_warnings
 from ..plugin_utils.common.runtime.delegation import as_delegate
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variables.resolver import PLAYBOOK
@@ -80,9 +78,7 @@ class ActionModule(Step):
 
     def _write(self, cluster: str) -> dict[str, Any]:
         if PLAYBOOK not in self.variables.raw:
-            role = self._role()
-            summarised = summarised_warnings(role.record)
-            return without_warnings(write_role_rules(role), summarised)
+            return write_role_rules(self._role())
         return write_rules(self._modules(cluster), Window.of_host(self.host))
 
     def _checked(self) -> dict[str, Any]:

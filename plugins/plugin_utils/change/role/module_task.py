@@ -11,7 +11,6 @@ from ansible.errors import AnsibleError
 
 from ...common.module_task import run_task
 from ...common.report.diff import IS_SUMMARISED
-from ...common.report.repeats import without_warnings
 from ...common.report.results import error_of
 from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped
@@ -22,7 +21,7 @@ from ..journal.written import entered_step
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import HostRecord, ReviewStage
 from ..look.host_steps import needs_stored
-from ..records.store import marker_of, read_record
+from ..records.store import marker_of
 from ..write.runs import end_failed_attempt
 from .guarded import forbid_changes
 from .host_tasks import warn_about_partial_review
@@ -38,7 +37,6 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         record = HostRecord(host, reviews=record.reviews)
     role = RoleSteps(action, variables, record)
     is_reviewed = is_check and record.stage == ReviewStage.OPEN
-    summarised = summarised_warnings(record)
 
     def find_stored() -> Variables:
         """Return the variables with ``STORED_BEFORE``. A stored configuration would undo a run that stores none."""
@@ -63,9 +61,6 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         result = role.run_for_task(module, options, role.demands())
         if is_reviewed:
             _add_to_review(role, module, result)
-            if not result.get("failed"):
-                # Ansible's own warnings are objects.
-                summarised.extend(warning for warning in result.get("warnings") or () if isinstance(warning, str))
         elif result.get("failed"):
             record.error = f"{module}: {error_of(result)}"
         elif not is_check and role.names()[-1:] in ([], [module]):
@@ -85,13 +80,7 @@ def run_role_task(action: Any, variables: Variables) -> dict[str, Any]:
         record.save()
     result.pop(IS_SUMMARISED, None)
     result.update(shown_as_skipped("skip_reason" in result))
-    return without_warnings(result, summarised)
-
-
-def summarised_warnings(record: HostRecord) -> list[str]:
-    """Return the warnings of a host's modules that a summary has had before the write."""
-    changes = read_record(record.review, record.host) if record.stage == ReviewStage.JOINED else None
-    return [warning for module in changes.modules for warning in module.warnings] if changes else []
+    return result
 
 
 def _add_to_review(role: RoleSteps, module: str, result: dict[str, Any]) -> None:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Keeps the roles and playbooks from printing a warning again for each node, each module and the summary.
+"""Keeps the roles and playbooks from printing a warning again for each node and each module.
 
 A user's own task of a module keeps all its warnings as they are.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -26,13 +26,6 @@ def alike_on_all_nodes(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return a result whose warnings have no process ids. Ansible and the summary print equal warnings once."""
     warnings = {key: result[key] for key in ("warnings", RUNNING_PROGRAMS) if key in result}
     return {**result, **rewrite_messages(warnings, _without_pids)}
-
-
-def without_warnings(result: Mapping[str, Any], summarised: Collection[str]) -> dict[str, Any]:
-    """Return a result without the warnings that a summary has."""
-    if "warnings" not in result:
-        return dict(result)
-    return {**result, "warnings": [warning for warning in result["warnings"] if warning not in summarised]}
 
 
 def join_modules(hosts_by_text: Mapping[str, Sequence[str]]) -> dict[str, list[str]]:
