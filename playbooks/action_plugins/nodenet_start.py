@@ -18,7 +18,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entri
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import why_not
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import StepSent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import ANNOUNCED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.clearance import note_refusal, note_told
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.clearance import (
+    note_refusal,
+    note_told,
+    resume_if_rescued,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import (
     NotAsPlannedError,
     Window,
@@ -87,6 +91,8 @@ class ActionModule(Step):
         return self._of_apply(hosts, run, continues_batch)
 
     def _of_apply(self, hosts: list[str], run: dict[str, Any] | None, continues_batch: bool) -> dict[str, Any]:
+        if not run:
+            resume_if_rescued(hosts)
         if reason := why_not(current_entries(), self.host, JournalStep.BATCH):
             return {"failed": True, "msg": reason}
         try:

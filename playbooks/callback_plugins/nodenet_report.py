@@ -24,7 +24,7 @@ from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import current_entries, enter
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import first_stop
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import stop_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Left, Noted, Stopped, Told
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import review_statistics
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import (
@@ -187,7 +187,7 @@ class CallbackModule(CallbackBase):
         if is_unreachable or not task.run_once:
             enter(Left(is_unreachable, error), host)
             return
-        if not first_stop(current_entries()):
+        if not stop_of(current_entries(), host):
             enter(Stopped(error))
         enter(Told(), host)
 

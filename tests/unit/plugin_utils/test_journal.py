@@ -14,11 +14,14 @@ from dataclasses import dataclass
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import records
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
-    DECIDING,
     JournalEntry,
     JournalStep,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import JournalBatch, why_not
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.permission import (
+    JournalBatch,
+    is_rescued,
+    why_not,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import is_milestone, result_of
 
 PREPARE, WRITE, CHECK, CONFIRM = "prepare", JournalStep.WRITE, "check", JournalStep.CONFIRM
@@ -48,7 +51,8 @@ class History:
         self.choices, self.alternatives, self.position = list(choices), [], 0
         self.nodes = {host: TrueNode() for play in plays for batch in play for host in batch}
         self.entries, self.current, self.saved = [], [], None
-        self.must_stop = False
+        self.must_stop = self.was_refused = False
+        self.failed = []
 
     def choose(self, *options):
         if self.position == len(self.choices):
@@ -60,8 +64,10 @@ class History:
     def enter(self, record, host=""):
         entry = JournalEntry(record, host)
         self.entries.append(entry)
-        if isinstance(record, DECIDING):
-            self.current = [entry] if isinstance(record, records.BatchBegun) else [*self.current, entry]
+        if isinstance(record, records.BatchBegun):
+            self.current = [kept for kept in self.current if isinstance(kept.record, OF_STOPS)]
+        if isinstance(record, (*OF_BATCH, *OF_STOPS)):
+            self.current.append(entry)
         may_save = isinstance(record, (records.BatchBegun, records.Prepared, records.WriteEnded, records.CheckPassed,
                                        records.Confirmed))
         if isinstance(record, records.CommandBegun) or (may_save and is_milestone(self.current, record)):
@@ -78,19 +84,32 @@ class History:
             self.enter(records.CommandBegun("role", list(self.nodes)))
             hosts = [host for batch in play for host in batch if not self.nodes[host].is_lost]
             for host in hosts:
+                if is_rescued(self.current, host, self.failed):
+                    self.enter(records.Resumed([host]))
                 if self.may(host, JournalStep.LOOK):
                     self.enter(records.Looked(["kube_nat_chains"]), host)
-            if not self.must_stop and self.choose(SUCCEEDS, FAILS) == FAILS:
-                self.must_stop = True
-                self.enter(records.Refused("losses are refused", hosts=hosts))
+            is_refused = not self.must_stop and self.choose(SUCCEEDS, FAILS) == FAILS
+            if is_refused:
+                self.refuse(hosts)
             for batch in play:
-                assert self.may(batch[0], JournalStep.BATCH) != self.must_stop
-                if not self.must_stop:
+                assert self.may(batch[0], JournalStep.BATCH) != (self.must_stop or is_refused)
+                if not (self.must_stop or is_refused):
                     self.run_batch(batch, f"run{number}")
-        assert self.may("another host", JournalStep.UNGUARDED) != self.must_stop
+        has_stopped = self.must_stop or self.was_refused
+        assert self.may("another host", JournalStep.UNGUARDED) != has_stopped
         result = self.ended(has_succeeded=not self.must_stop)
-        assert result.is_complete != self.must_stop
+        assert result.is_complete != has_stopped
         assert all(outcome.details for outcome in result.outcomes.values())
+
+    def refuse(self, hosts):
+        self.was_refused = True
+        self.enter(records.Refused("losses are refused", hosts=hosts))
+        for host in hosts:
+            self.enter(records.Told(), host)
+        # Unless the play rescues the failure, its hosts leave the run.
+        if self.choose(SUCCEEDS, FAILS) == FAILS:
+            self.must_stop = True
+            self.failed += hosts
 
     def run_batch(self, hosts, run):
         partners = {host: self.partners for host in self.partners if {*self.partners} <= {*hosts}}
@@ -114,6 +133,10 @@ class History:
             if JournalBatch(self.current).stranded_partners(host):
                 self.take_back(host, run)
         self.must_stop = active != hosts
+        if self.must_stop:
+            # The play may rescue this failure, too.
+            self.enter(records.Stopped(why_not(self.current, hosts[0], JournalStep.BATCH)))
+            self.enter(records.Told(), hosts[0])
         if partners and not any(self.nodes[host].is_lost for host in partners):
             assert len({self.nodes[host].kept == run for host in partners}) == 1, "the floating IP is on no node"
 

@@ -16,7 +16,7 @@ import ansible.constants as C
 
 from ....module_utils.text_enum import TextEnum
 from . import records
-from .records import BatchBegun, BatchRecord, JournalRecord, RollbackTried, Stopped, Told
+from .records import BatchBegun, BatchRecord, JournalRecord, Resumed, RollbackTried, Stopped, Told
 
 
 class JournalStep(TextEnum):
@@ -38,9 +38,9 @@ class JournalEntry(NamedTuple):
     host: str = ""
 
 
-#: What decides about the next step. No batch follows a stop, so the entries since the last batch are enough.
-DECIDING = (BatchBegun, BatchRecord, RollbackTried, Stopped, Told)
-_WHOLE, _CURRENT = "nodenet-journal", "nodenet-journal-current"
+#: What decides about the next step: the records of the last batch, and all that concern stops.
+OF_BATCH, OF_STOPS = (BatchBegun, BatchRecord, RollbackTried), (Stopped, Told, Resumed)
+_WHOLE, _BATCH, _STOPS = "nodenet-journal", "nodenet-journal-batch", "nodenet-journal-stops"
 
 
 def enter(record: JournalRecord, host: str = "") -> None:
@@ -49,9 +49,10 @@ def enter(record: JournalRecord, host: str = "") -> None:
     with open(_path(_WHOLE), "a", encoding="utf-8") as whole:
         fcntl.flock(whole, fcntl.LOCK_EX)
         whole.write(line)
-        if isinstance(record, DECIDING):
-            with open(_path(_CURRENT), "w" if isinstance(record, BatchBegun) else "a", encoding="utf-8") as current:
-                current.write(line)
+        if isinstance(record, (*OF_BATCH, *OF_STOPS)):
+            name = _STOPS if isinstance(record, OF_STOPS) else _BATCH
+            with open(_path(name), "w" if isinstance(record, BatchBegun) else "a", encoding="utf-8") as part:
+                part.write(line)
 
 
 def all_entries() -> list[JournalEntry]:
@@ -61,7 +62,7 @@ def all_entries() -> list[JournalEntry]:
 
 def current_entries() -> list[JournalEntry]:
     """Return the stops, and the entries of the running batch. Their number does not grow with the fleet."""
-    return _read(_CURRENT)
+    return [*_read(_BATCH), *_read(_STOPS)]
 
 
 @contextmanager

@@ -4,13 +4,14 @@
 """Decides from the journal whether a host may take a step now. Nothing here reads a file.
 
 - After a stop, or while the last batch is not confirmed, nothing else is written.
+- Only a refusal can be rescued. Each later use of a role is then judged on its own.
 - The hosts of a batch are written only if all are prepared, and confirmed only if all have passed their checks.
 - A host that is confirmed is taken back if the other node of its floating IP is not.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ...common.report.host_ranges import compact_hosts
@@ -135,7 +136,7 @@ class JournalBatch:
 
 def why_not(entries: Sequence[JournalEntry], host: str, step: JournalStep) -> str:
     """Return why a host must not take a step now; an empty text if it may. A rollback need not ask."""
-    if stop := first_stop(entries):
+    if stop := stop_of(entries, host):
         return stop.reason
     batch = JournalBatch(entries)
     member = batch.members.get(host)
@@ -148,9 +149,31 @@ def why_not(entries: Sequence[JournalEntry], host: str, step: JournalStep) -> st
     return f"the run has stopped, because {compact_hosts(batch.unconfirmed)} is not confirmed"
 
 
-def first_stop(entries: Sequence[JournalEntry]) -> records.Stopped | None:
-    """Return the record that has stopped the command; None if it goes on."""
-    return next((record for record, _host in entries if isinstance(record, records.Stopped)), None)
+def stop_of(entries: Sequence[JournalEntry], host: str = "") -> records.Stopped | None:
+    """Return the first stop that holds for a host; without a host, the first that holds for all."""
+    return next(iter(_stops_of(entries, host)), None)
+
+
+def _stops_of(entries: Sequence[JournalEntry], host: str) -> list[records.Stopped]:
+    stops: list[records.Stopped] = []
+    for record, _host in entries:
+        if isinstance(record, records.Stopped):
+            stops.append(record)
+        elif isinstance(record, records.Resumed) and host in ("", *record.hosts):
+            stops = [stop for stop in stops if not isinstance(stop, records.Refused)]
+    return stops
+
+
+def is_rescued(entries: Sequence[JournalEntry], host: str, failed: Collection[str]) -> bool:
+    """Return whether only refusals stop a host, and a task has failed with each on a host that is still in the run.
+
+    ``failed``: the hosts that have left the run. A refused host must itself have failed with its refusal.
+    """
+    stops = _stops_of(entries, host)
+    if not stops or untold_refusal(entries) or untold_refusal(entries, host):
+        return False
+    rescued = {told for record, told in entries if isinstance(record, records.Told)}.difference(failed)
+    return all(isinstance(stop, records.Refused) and not rescued.isdisjoint(stop.hosts) for stop in stops)
 
 
 def untold_refusal(entries: Sequence[JournalEntry], host: str = "") -> str:

@@ -78,6 +78,13 @@ class Refused(Stopped):
 
 
 @dataclass(frozen=True)
+class Resumed(JournalRecord):
+    """The play has rescued the refusals so far, so these hosts are judged on their own again."""
+
+    hosts: Sequence[str]
+
+
+@dataclass(frozen=True)
 class Noted(JournalRecord):
     """Lines for the end of the output."""
 

@@ -20,7 +20,7 @@ from ...common.report.values import first_of
 from . import outcomes, records
 from .entries import JournalEntry, JournalStep
 from .outcomes import Outcome
-from .permission import JournalBatch, first_stop, why_not
+from .permission import JournalBatch, stop_of, why_not
 from .progress import PLAYBOOK_WORK, HostProgress
 
 #: The values of ``command``. The result of a write also has the earlier writes of its command.
@@ -147,10 +147,12 @@ class _Reader:
             result.hosts[name].is_seen, result.hosts[name].work = True, {PLAYBOOK_WORK}
 
     def result(self, entries: Sequence[JournalEntry]) -> CommandResult:
-        result, stop, batch = self._result, first_stop(entries), JournalBatch(entries)
-        is_running = not (result.is_ended or stop) and bool(batch.unconfirmed)
+        result, batch = self._result, JournalBatch(entries)
+        stops = [entry for entry in entries if isinstance(entry.record, (records.Stopped, records.Resumed))]
+        is_running = not (result.is_ended or stop_of(stops)) and bool(batch.unconfirmed)
         if not is_running:
-            result.reason = why_not(entries, "", JournalStep.BATCH)
+            rescued = [record.reason for record, _host in stops if isinstance(record, records.Refused)]
+            result.reason = why_not(entries, "", JournalStep.BATCH) or "".join(rescued[:1])
         if self._has_succeeded:
             result.handlers = {}
         self._has_succeeded &= not result.reason
@@ -159,7 +161,7 @@ class _Reader:
             if name in batch.members and batch.unconfirmed and not result.is_ended:
                 result.outcomes[name] = _in_running_batch(host)
             elif host.is_seen or host.left or not self._has_succeeded:
-                result.outcomes[name] = self._outcome(name, host, stop)
+                result.outcomes[name] = self._outcome(name, host, stop_of(stops, name))
         self._keep_earlier_guards()
         return result
 
@@ -202,7 +204,7 @@ class _Reader:
                            else "the run has begun to change it")
         if isinstance(stop, records.Refused):
             is_refused = name in stop.hosts and host.is_seen
-            return Outcome(outcomes.REFUSED, result.reason) if is_refused else Outcome(
+            return Outcome(outcomes.REFUSED, stop.reason) if is_refused else Outcome(
                 outcomes.NOT_REACHED, "the run was refused before its turn")
         waiting = "the run has ended before its turn" if result.is_ended else "the run has not come to it yet"
         return Outcome(outcomes.NOT_REACHED, result.reason or waiting)

@@ -17,7 +17,7 @@ from ...common.report.output import show_report
 from ...common.report.values import first_of
 from ...common.runtime.private_names import hide_source, task_of
 from ..journal.entries import JournalStep, all_entries, current_entries, enter
-from ..journal.permission import first_stop
+from ..journal.permission import stop_of
 from ..journal.records import Looked, RunNamed
 from ..journal.result import batch_failures
 from ..look.clearance import note_refusal, note_told, stop_unless_allowed
@@ -129,7 +129,7 @@ def end_batch(role: RoleSteps, is_first: bool = False) -> dict[str, Any]:
     still change. The result says in ``needs_canary`` whether they have.
     """
     task, entries = task_of(role.action), current_entries()
-    if not first_stop(entries) and (failures := batch_failures(entries)):
+    if not stop_of(entries, role.host) and (failures := batch_failures(entries)):
         hosts_by_reason: dict[str, list[str]] = {}
         for host, reason in failures.items():
             hosts_by_reason.setdefault(reason, []).append(host)

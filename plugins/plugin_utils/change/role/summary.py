@@ -24,7 +24,7 @@ from ...common.report.output import show_report
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.running_playbook import RunState, add_last_statistics
 from ..journal.entries import all_entries, current_entries
-from ..journal.permission import JournalBatch, first_stop, untold_refusal
+from ..journal.permission import JournalBatch, stop_of, untold_refusal
 from ..journal.result import written_modules
 from ..journal.written import written_so_far
 from ..look.clearance import STOPPED, note_refusal
@@ -181,7 +181,7 @@ def finish_command() -> None:
             show_report(notes)
         entries = current_entries()
         # Ansible counts no failure for a host that ``meta: end_host`` has taken out of its batch.
-        has_lost_batch = not first_stop(entries) and RUN.has_succeeded() and bool(JournalBatch(entries).unconfirmed)
+        has_lost_batch = not stop_of(entries) and RUN.has_succeeded() and bool(JournalBatch(entries).unconfirmed)
         is_refused = has_lost_batch or bool(untold_refusal(entries))
         last = finish_result(RUN, RUN.has_succeeded())
         for lines in filter(None, (last.guards, last.table)):
