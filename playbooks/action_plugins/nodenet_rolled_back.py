@@ -10,7 +10,7 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import enter
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.outcomes import Outcome
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Done, Noted
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Done, Noted, RunUndone
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.after_rollback import (
     finish_trials,
     try_on_node,
@@ -32,6 +32,9 @@ class ActionModule(Step):
         if tries:
             enter(Noted(finish_trials(self, self.variables)))
         else:
+            if choice["undo"] and not self._task.check_mode:
+                enter(RunUndone(choice["run_id"], bool(rollback.get("rules_left")), rollback.get("rules_before") == []),
+                      self.host)
             enter(Done(self._outcome(choice, rollback)), self.host)
         return {}
 
@@ -40,6 +43,8 @@ class ActionModule(Step):
             return Outcome(outcomes.UNCHANGED, choice["details"])
         details = ". ".join([f"{choice['details']}: {', '.join(rollback['restored']) or 'nothing to restore'}",
                              *rollback["not_restored"]])
+        if rollback.get("rules_left"):
+            return Outcome(outcomes.RULES_LEFT, details)
         if not rollback["changed"]:
             return Outcome(outcomes.UNCHANGED, details)
         return Outcome(outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK, details)

@@ -11,6 +11,7 @@ import ansible.constants as C
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
+from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.role.loop_items import replaced_items
 from ..plugin_utils.change.role.module_task import run_role_task
@@ -39,10 +40,15 @@ class ActionModule(ActionBase):
             return noting_failure(variables, lambda: run_role_task(self, variables))
 
         def run_module(options: Options) -> dict[str, Any]:
-            if not self._task.check_mode and (options.values.get("state") or "present") in ("present", "absent"):
-                stop_in_later_play(str(variables.raw["inventory_hostname"]), self._task)
+            host = str(variables.raw["inventory_hostname"])
+            writes = not self._task.check_mode and (options.values.get("state") or "present") in ("present", "absent")
+            if writes:
+                stop_in_later_play(host, self._task)
             self.choose_connection(variables, task_vars)
-            return self.with_loop_warning(self.run_module(options, task_vars or {}), options, task_vars or {})
+            result = self.run_module(options, task_vars or {})
+            if writes:
+                note_own_task(host, self._task.action.rpartition(".")[2], result)
+            return self.with_loop_warning(result, options, task_vars or {})
 
         return run_task(self._task, variables, run_module)
 

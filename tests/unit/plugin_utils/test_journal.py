@@ -14,6 +14,8 @@ from dataclasses import dataclass
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import records
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import (
+    OF_BATCH,
+    OF_STOPS,
     JournalEntry,
     JournalStep,
 )

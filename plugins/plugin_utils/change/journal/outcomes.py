@@ -16,13 +16,17 @@ from ...common.runtime.task_result import masked
 CHANGED = "changed"
 UNCHANGED = "unchanged"
 ROLLED_BACK = "rolled back"
+RULES_LEFT = "rules left"
 UNCONFIRMED = "unconfirmed"
 REFUSED = "refused"
 FAILED = "failed"
 UNREACHABLE = "unreachable"
 INTERRUPTED = "interrupted"
 NOT_REACHED = "not reached"
-_ORDER = (CHANGED, UNCHANGED, ROLLED_BACK, UNCONFIRMED, REFUSED, FAILED, UNREACHABLE, INTERRUPTED, NOT_REACHED)
+_ORDER = (CHANGED, UNCHANGED, ROLLED_BACK, RULES_LEFT, UNCONFIRMED, REFUSED, FAILED, UNREACHABLE, INTERRUPTED,
+          NOT_REACHED)
+#: After these, a node has the state that a write or a removal asks for.
+DESIRED = (CHANGED, UNCHANGED)
 #: After these, the same command can go on where this one has stopped.
 UNFINISHED = (FAILED, UNREACHABLE, INTERRUPTED)
 _MAX_NODES_WIDTH = 30

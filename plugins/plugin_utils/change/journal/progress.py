@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ....module_utils.agent.commit_confirm.writes import RULES, SYSCTLS
+from ....module_utils.agent.commit_confirm.writes import RULES, SYSCTLS, has_undo
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.system.system_change import SystemChange
 from ...common.report.system_lines import short_text
@@ -32,6 +32,8 @@ class HostTurn(NamedTuple):
     member: BatchMember
     #: Its floating IPs before the batch.
     addresses: Sequence[str]
+    #: All hosts in the move of its floating IPs.
+    partners: Sequence[str] = ()
 
     @property
     def is_undone(self) -> bool:
@@ -51,6 +53,17 @@ class HostTurn(NamedTuple):
         write = None if self.is_undone else self.member.write
         return write or records.WriteEnded(has_failed=False, may_be_armed=False)
 
+    @property
+    def rule_modules(self) -> list[str]:
+        """Those of these modules that have changed rules."""
+        return [module for module in self.kept_write.changes if module not in self.kept_write.only_stored]
+
+    @property
+    def is_uncertain(self) -> bool:
+        """Whether the node may have rules of the run, although it is not confirmed."""
+        undone = self.member.undone
+        return self.is_undone and (undone is None or bool(undone.error) or undone.has_rules_left)
+
 
 @dataclass
 class HostProgress:
@@ -63,9 +76,10 @@ class HostProgress:
     running: set[str] = field(default_factory=set)
     #: The steps without a guard that have changed something.
     changed: list[str] = field(default_factory=list)
-    #: Those that have done more than to store a configuration, and what they have changed besides rules.
-    effective: set[str] = field(default_factory=set)
+    #: What they have changed besides rules.
     system: list[Sequence[str]] = field(default_factory=list)
+    #: Each module that has changed rules without a guard, also in a user's task, and the number of turns before that.
+    unguarded_rules: list[tuple[str, int]] = field(default_factory=list)
     turns: list[HostTurn] = field(default_factory=list)
     #: What a step without a guard or a playbook has said about it, and why Ansible has dropped it.
     outcome: Outcome | None = None
@@ -73,13 +87,19 @@ class HostProgress:
     is_told: bool = False
     #: The guards that it has or may have, by run.
     guards: dict[str, records.GuardArmed] = field(default_factory=dict)
+    #: The runs whose guard has ended, and whether the node has said which guard it has.
+    ended_guards: set[str] = field(default_factory=set)
+    has_told_guards: bool = False
+    #: The runs that the playbook rollback has found undoable, and the one that it has undone.
+    undoable_runs: Sequence[str] | None = None
+    undone: records.RunUndone | None = None
     #: Its floating IPs when the command first read it, and after its last write.
     old_addresses: Sequence[str] | None = None
     addresses: Sequence[str] = ()
 
-    def begin_turn(self, run_id: str) -> None:
+    def begin_turn(self, run_id: str, partners: Sequence[str]) -> None:
         """Note that a batch with this host begins."""
-        self.turns.append(HostTurn(run_id, BatchMember(), self.addresses))
+        self.turns.append(HostTurn(run_id, BatchMember(), self.addresses, partners))
 
     def add(self, record: records.JournalRecord) -> None:
         """Take the next record of the host."""
@@ -97,13 +117,16 @@ class HostProgress:
                 self._add_step(record)
             case records.AddressesHeld():
                 self._add_addresses(record)
-            case records.Told() | records.Left() | records.Done():
+            case records.OwnTaskWrote():
+                self.unguarded_rules.append((record.module, len(self.turns)))
+            case records.Told() | records.Left() | records.Done() | records.RunsRead() | records.RunUndone():
                 self._add_end(record)
             case _:
                 self._add_guard(record)
 
     def _add_look(self, look: records.Looked) -> None:
         self.is_seen = True
+        self.has_told_guards |= look.has_other_guard is not None
         if look.error:
             self.outcome = Outcome(outcomes.REFUSED if look.is_refused else outcomes.FAILED, look.error)
         else:
@@ -114,8 +137,8 @@ class HostProgress:
         if step.is_changed:
             self.changed.append(step.name)
             self.system += step.system
-            if not step.only_stores:
-                self.effective.add(step.name)
+            if step.name in MODULE_ORDER and not step.only_stores:
+                self.unguarded_rules.append((step.name, len(self.turns)))
         if step.error:
             self.outcome = Outcome(outcomes.FAILED, step.error)
         else:
@@ -136,15 +159,20 @@ class HostProgress:
             case records.Done():
                 self.work, self.running = set(), set()
                 self.outcome = Outcome(*record.outcome) if record.outcome else self.outcome
+            case records.RunsRead():
+                self.undoable_runs = record.undoable
+            case records.RunUndone():
+                self.undone = record
 
     def _add_guard(self, record: records.JournalRecord) -> None:
         match record:
             case records.GuardArmed(run_id) if record.deadline or run_id not in self.guards:
                 self.guards[run_id] = record
-            case records.GuardEnded(""):
-                self.guards = {}
+                self.has_told_guards |= bool(record.deadline)
             case records.GuardEnded(run_id):
-                self.guards.pop(run_id, None)
+                self.guards = {other: guard for other, guard in self.guards.items() if run_id not in ("", other)}
+                self.ended_guards.add(run_id)
+                self.has_told_guards = True
             case records.ArmingFailed(run_id) if run_id in self.guards and not self.guards[run_id].deadline:
                 del self.guards[run_id]
 
@@ -153,6 +181,20 @@ class HostProgress:
         """The floating IPs that it has once its guard has ended."""
         return self.turns[-1].addresses if self.turns and self.turns[-1].is_undone else self.addresses
 
+    @property
+    def undoable_turn(self) -> HostTurn | None:
+        """Its last confirmed turn that has an undo. A node stores only the state before its last change."""
+        for turn in reversed(self.turns):
+            if turn.member.is_taken_back or has_undo(turn.wrote):
+                return None if turn.member.is_taken_back else turn
+        return None
+
+    @property
+    def has_replaced_undo(self) -> bool:
+        """Whether the node can no longer undo a run of an earlier command."""
+        return any(has_undo(turn.member.confirmed.wrote if turn.member.confirmed else turn.wrote)
+                   for turn in self.turns)
+
     def modules(self) -> list[str]:
         """Return the modules whose changes the node keeps."""
         changed = {*self.changed, *(module for turn in self.turns for module in turn.kept_write.changes)}
@@ -160,14 +202,18 @@ class HostProgress:
 
     def rule_modules(self) -> str:
         """Return the names of those that have changed rules."""
-        effective = self.effective.union(module for turn in self.turns for module in turn.kept_write.changes
-                                         if module not in turn.kept_write.only_stored)
-        return ", ".join(module for module in MODULE_ORDER if module in effective)
+        changed = {module for module, _turns in self.unguarded_rules if module in self.changed}
+        changed.update(*(turn.rule_modules for turn in self.turns))
+        return ", ".join(module for module in MODULE_ORDER if module in changed)
+
+    def kept_system(self) -> list[Sequence[str]]:
+        """Return each ``SystemChange`` that the node keeps."""
+        return [*(change for turn in self.turns if turn.member.is_confirmed for change in turn.member.turn.system),
+                *self.system]
 
     def kept(self) -> Outcome:
         """Return what the node keeps of the command."""
-        of_turns = [change for turn in self.turns if turn.member.is_confirmed for change in turn.member.turn.system]
-        system = short_text(map(SystemChange._make, [*of_turns, *self.system]))
+        system = short_text(map(SystemChange._make, self.kept_system()))
         rules = self.rule_modules()
         if rules or system:
             return Outcome(outcomes.CHANGED, "; ".join(filter(None, [rules or "no rules", system])))

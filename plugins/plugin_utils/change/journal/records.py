@@ -32,8 +32,11 @@ class CommandBegun(JournalRecord):
     #: Where the result is saved, and whether that is done even if the command writes nothing.
     folder: str = ""
     is_wanted: bool = False
-    #: The ``guards`` of the result that this one replaces.
-    earlier_guards: Sequence[Mapping[str, Any]] = ()
+    #: The id of that result. It is no run's.
+    result_id: str = ""
+    #: The files of the inventory, and all its hosts.
+    inventory: Sequence[str] = ()
+    inventory_hosts: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -168,6 +171,8 @@ class Confirmed(BatchRecord):
 
     #: See ``RunWrites.kinds``.
     wrote: Sequence[str]
+    #: The modules that had rules before the run; None if that is unknown.
+    rules_before: Sequence[str] | None = None
 
 
 @dataclass(frozen=True)
@@ -208,6 +213,8 @@ class UndoEnded(BatchRecord):
     is_confirmed: bool = False
     has_timed_out: bool = False
     not_restored: Sequence[str] = ()
+    #: Whether it has left rules to kube-proxy or Felix, which a later rollback can restore.
+    has_rules_left: bool = False
     #: Why the node had rolled back by itself.
     own_reason: str = ""
 
@@ -247,6 +254,29 @@ class StepEnded(JournalRecord):
 
 
 @dataclass(frozen=True)
+class OwnTaskWrote(JournalRecord):
+    """A task of the user has changed the rules of a module."""
+
+    module: str
+
+
+@dataclass(frozen=True)
+class RunsRead(JournalRecord):
+    """The playbook rollback has read the history of the node."""
+
+    undoable: Sequence[str]
+
+
+@dataclass(frozen=True)
+class RunUndone(JournalRecord):
+    """The playbook rollback has undone a run on the node."""
+
+    run_id: str
+    has_rules_left: bool = False
+    had_no_rules: bool = False
+
+
+@dataclass(frozen=True)
 class AddressesHeld(JournalRecord):
     """The floating IPs of the host before and after a module."""
 
@@ -262,9 +292,7 @@ class GuardArmed(JournalRecord):
     #: By the node's clock. Only the answer of the node has it.
     deadline: str = ""
     controller: str = ""
-    #: Empty if they are unknown.
     state_dir: str = ""
-    python: str = ""
 
 
 @dataclass(frozen=True)

@@ -12,9 +12,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from ....module_utils.agent.commit_confirm.writes import has_undo
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from . import outcomes, records
@@ -25,13 +23,9 @@ from .progress import PLAYBOOK_WORK, HostProgress
 
 #: The values of ``command``. The result of a write also has the earlier writes of its command.
 ROLE, APPLY = WRITES = ("role", "apply")
+ROLLBACK, REMOVE = "rollback", "remove"
 #: The name of a step without a guard that may follow before the result is saved again.
 ANNOUNCED = "announced"
-_COMPLETE = (outcomes.CHANGED, outcomes.UNCHANGED)
-
-
-class EarlierGuard(records.GuardArmed):
-    """A guard that an earlier command has left."""
 
 
 @dataclass
@@ -60,7 +54,7 @@ class CommandResult:
     @property
     def is_complete(self) -> bool:
         """Whether the command has ended, and has done all its work."""
-        done = _COMPLETE if self.begin.command in WRITES else (*_COMPLETE, outcomes.ROLLED_BACK)
+        done = outcomes.DESIRED if self.begin.command in WRITES else (*outcomes.DESIRED, outcomes.ROLLED_BACK)
         return self.is_ended and not self.reason and all(outcome.result in done for outcome in self.outcomes.values())
 
     def run_ids(self) -> list[str]:
@@ -69,12 +63,17 @@ class CommandResult:
                  if turn.member.may_know_run or (turn.member.turn.writes and not self.is_ended)}
         return [run_id for run_id in self.runs if run_id in known]
 
-    def undoable(self) -> dict[str, list[str]]:
-        """Return the hosts on which each run can be undone, the newest run first. A node can undo only its last one."""
+    def undoable(self, with_uncertain: bool = False) -> dict[str, list[str]]:
+        """Return the confirmed hosts on which each run can be undone, the newest run first.
+
+        ``with_uncertain``: also the hosts that may have its rules without a confirmation, or may get them next.
+        """
         hosts_by_run = defaultdict(list)
         for name, host in self.hosts.items():
-            for run_id in [turn.run_id for turn in host.turns if has_undo(turn.wrote)][-1:]:
-                hosts_by_run[run_id].append(name)
+            for turn in host.turns:
+                may_follow = not (self.is_ended or turn.member.is_complete or turn.member.undo)
+                if turn is host.undoable_turn or (with_uncertain and (turn.is_uncertain or may_follow)):
+                    hosts_by_run[turn.run_id].append(name)
         return {run_id: hosts_by_run[run_id] for run_id in reversed(self.runs) if run_id in hosts_by_run}
 
     def stranded_addresses(self) -> dict[str, list[str]]:
@@ -107,8 +106,6 @@ class _Reader:
     def __init__(self) -> None:
         self._result = CommandResult()
         self._listed: dict[str, None] = {}
-        #: The hosts that have said which guard they have.
-        self._answered: set[str] = set()
         self._effect = ""
         self._has_succeeded = self._is_interrupted = False
 
@@ -120,7 +117,7 @@ class _Reader:
             case records.BatchBegun():
                 self._result.runs[record.run_id] = None
                 for member in record.hosts:
-                    self._result.hosts[member].begin_turn(record.run_id)
+                    self._result.hosts[member].begin_turn(record.run_id, record.partners.get(member, ()))
             case records.Noted():
                 self._result.notes += record.lines
                 self._is_interrupted |= record.is_interrupted
@@ -132,8 +129,6 @@ class _Reader:
                 self._result.handlers = record.handlers
         if host:
             self._result.hosts[host].add(record)
-            if _tells_guards(record):
-                self._answered.add(host)
 
     def _begin(self, begun: records.CommandBegun) -> None:
         result = self._result
@@ -149,10 +144,8 @@ class _Reader:
     def result(self, entries: Sequence[JournalEntry]) -> CommandResult:
         result, batch = self._result, JournalBatch(entries)
         stops = [entry for entry in entries if isinstance(entry.record, (records.Stopped, records.Resumed))]
-        is_running = not (result.is_ended or stop_of(stops)) and bool(batch.unconfirmed)
-        if not is_running:
-            rescued = [record.reason for record, _host in stops if isinstance(record, records.Refused)]
-            result.reason = why_not(entries, "", JournalStep.BATCH) or "".join(rescued[:1])
+        if result.is_ended or stop_of(stops) or not batch.unconfirmed:
+            result.reason = why_not(entries, "", JournalStep.BATCH) or _rescued_refusal(stops)
         if self._has_succeeded:
             result.handlers = {}
         self._has_succeeded &= not result.reason
@@ -162,15 +155,7 @@ class _Reader:
                 result.outcomes[name] = _in_running_batch(host)
             elif host.is_seen or host.left or not self._has_succeeded:
                 result.outcomes[name] = self._outcome(name, host, stop_of(stops, name))
-        self._keep_earlier_guards()
         return result
-
-    def _keep_earlier_guards(self) -> None:
-        result = self._result
-        for guard in result.begin.earlier_guards:
-            if guard["host"] not in self._answered and _may_remain(guard, result.outcomes.get(guard["host"])):
-                result.hosts[guard["host"]].guards.setdefault(guard["run_id"], EarlierGuard(
-                    *(guard[key] for key in ("run_id", "deadline", "controller", "state_dir", "python"))))
 
     def _outcome(self, name: str, host: HostProgress, stop: records.Stopped | None) -> Outcome:
         if outcome := host.of_last_turn(self._effect, self._is_interrupted):
@@ -210,22 +195,9 @@ class _Reader:
         return Outcome(outcomes.NOT_REACHED, result.reason or waiting)
 
 
-def _tells_guards(record: records.JournalRecord) -> bool:
-    """Return whether a record shows that the command has read the guard of a node, or found none."""
-    if isinstance(record, records.GuardArmed):
-        return bool(record.deadline)
-    return isinstance(record, records.GuardEnded) or (isinstance(record, records.Looked) and not record.error)
-
-
-def _may_remain(guard: Mapping[str, Any], outcome: Outcome | None) -> bool:
-    """Return whether the result keeps the guard that an earlier command has left on a host that has not answered."""
-    if outcome is None:
-        # Without a deadline, a host that has left the inventory would be named for ever.
-        return bool(guard["deadline"]) and not guard["is_due"]
-    if outcome.result == outcomes.UNREACHABLE:
-        # The clock of the node may differ from that of the controller.
-        return True
-    return outcome.result in (*outcomes.UNFINISHED, outcomes.NOT_REACHED) and not guard["is_due"]
+def _rescued_refusal(stops: Sequence[JournalEntry]) -> str:
+    """Return the reason of the first refusal. A command that has gone on after it is still not complete."""
+    return next((record.reason for record, _host in stops if isinstance(record, records.Refused)), "")
 
 
 def _left_outcome(host: HostProgress) -> Outcome:

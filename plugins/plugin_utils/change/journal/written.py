@@ -17,7 +17,7 @@ from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.report.results import error_of
 from .entries import all_entries, enter
-from .records import AddressesHeld, StepEnded, StepSent
+from .records import AddressesHeld, OwnTaskWrote, StepEnded, StepSent
 from .result import describe_written
 
 
@@ -33,6 +33,12 @@ def entered_step(host: str, name: str, run: Callable[[], dict[str, Any]], title:
                     is_changed=bool(result.get("changed")) and not result.get("rolled_back"),
                     only_stores=only_stores(result), system=system_changes_in(result)), host)
     return result
+
+
+def note_own_task(host: str, module: str, result: Mapping[str, Any]) -> None:
+    """Enter the real run of a module in a user's task, if it has changed rules."""
+    if result.get("changed") and not (result.get("rolled_back") or only_stores(result)):
+        enter(OwnTaskWrote(module), host)
 
 
 def note_addresses(host: str, result: Mapping[str, Any], is_check: bool) -> None:

@@ -26,7 +26,7 @@ from ..records.host_changes import HostChanges
 from ..records.store import ReviewedUse, ReviewStore, read_records
 from ..write import runs
 from ..write.batches import ChangeKind
-from ..write.commands import Reach, rollback_commands
+from ..write.commands import Reach, undo_commands_for
 from ..write.guarded import announce_run
 from ..write.running_batch import RunningBatch, batches_of, limits_of, needs_canary, running_batch
 from .steps import RoleSteps
@@ -106,7 +106,7 @@ def _run_of(records: Sequence[HostRecord], guard_seconds: int) -> str:
         run_id, earlier = runs.new_run_id(), []
     enter(RunNamed(run_id, list(reach)))
     reach.update({host: Reach(*HostRecord.read(host).write.reach) for host in earlier})
-    announce_run(run_id, guard_seconds, rollback_commands(run_id, reach))
+    announce_run(run_id, guard_seconds, [undo.command for undo in undo_commands_for(run_id, reach)])
     return run_id
 
 

@@ -51,28 +51,60 @@ class Reach(NamedTuple):
         return cls(json.loads(json.dumps(values, default=str)), len(variables.raw["groups"]["all"]))
 
 
-def rollback_commands(run_id: str, reach_by_host: Mapping[str, Reach]) -> list[str]:
+class UndoCommand(NamedTuple):
+    """A command that undoes a run on some hosts."""
+
+    run_id: str
+    hosts: Sequence[str]
+    command: str
+    #: The same without a limit.
+    unlimited: str
+
+    def only_on(self, hosts: Sequence[str]) -> UndoCommand:
+        """Return the command for some of its hosts."""
+        if len(hosts) == len(self.hosts):
+            return self
+        return self._replace(hosts=hosts, command=_limited(self.unlimited, ",".join(sorted(hosts))))
+
+
+def undo_commands_for(run_id: str, reach_by_host: Mapping[str, Reach]) -> list[UndoCommand]:
     """Return the commands that undo a run on these hosts, and contact no others. There is usually one."""
     groups: dict[str, list[str]] = {}
     for host, reach in reach_by_host.items():
         groups.setdefault(json.dumps(reach, sort_keys=True), []).append(host)
-    commands = []
-    for hosts in groups.values():
-        reach = reach_by_host[hosts[0]]
-        commands.append(rollback_command(run_id, () if len(hosts) == reach.inventory_size else hosts, reach.variables))
-    return commands
+    return [undo_command(run_id, hosts, reach_by_host[hosts[0]]) for hosts in groups.values()]
+
+
+def undo_command(run_id: str, hosts: Sequence[str], reach: Reach | None = None) -> UndoCommand:
+    """Return the command for hosts that have the same reach."""
+    variables, inventory_size = reach or Reach()
+    command = rollback_command(run_id, () if len(hosts) == inventory_size else hosts, variables)
+    return UndoCommand(run_id, hosts, command, _unlimited(run_id, variables))
 
 
 def rollback_command(run_id: str, hosts: Sequence[str] = (), of_play: Mapping[str, Any] | None = None) -> str:
     """Return the command that undoes a run on these hosts, by default on those of the running playbook."""
     limit = ",".join(sorted(hosts)) or context.CLIARGS.get("subset")
+    command = _unlimited(run_id, of_play or {})
+    return _limited(command, limit) if limit else command
+
+
+def with_takeover(undo: UndoCommand) -> str:
+    """Return the command that also restores the rules of a running kube-proxy or Felix."""
+    option = ", node_takeover: true" if is_awx_job() else " -e node_takeover=true"
+    return _limited(undo.unlimited + option, ",".join(sorted(undo.hosts)))
+
+
+def _unlimited(run_id: str, of_play: Mapping[str, Any]) -> str:
     if is_awx_job():
-        with_limit = f", and the limit {limit}" if limit else ""
-        more = "".join(f", {name}: {value}" for name, value in (of_play or {}).items() if name != _REMOTE_USER)
-        return (f"start a job for metal.nodenet.rollback with the variable nodenet_rollback_run: {run_id}{more}"
-                f"{with_limit}")
-    return shlex.join(["ansible-playbook", *_connection_options(of_play or {}), "metal.nodenet.rollback",
-                       "-e", f"nodenet_rollback_run={run_id}", *(["--limit", limit] if limit else [])])
+        more = "".join(f", {name}: {value}" for name, value in of_play.items() if name != _REMOTE_USER)
+        return f"start a job for metal.nodenet.rollback with the variable nodenet_rollback_run: {run_id}{more}"
+    return shlex.join(["ansible-playbook", *_connection_options(of_play), "metal.nodenet.rollback",
+                       "-e", f"nodenet_rollback_run={run_id}"])
+
+
+def _limited(command: str, limit: str) -> str:
+    return f"{command}, and the limit {limit}" if is_awx_job() else f"{command} --limit {shlex.quote(limit)}"
 
 
 def confirm_command(run_id: str, hosts: Sequence[str], state_dir: str) -> str:

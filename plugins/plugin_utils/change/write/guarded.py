@@ -255,7 +255,8 @@ def confirm_write(modules: NodeModules) -> dict[str, Any]:
     except AnsibleError as error:
         failure = _failure_of_execution(error)
     if GUARD in results and not results[GUARD].get("failed"):
-        enter_of_batch(records.Confirmed(results[GUARD].get("wrote", [RULES])), modules.host)
+        enter_of_batch(records.Confirmed(results[GUARD].get("wrote", [RULES]), results[GUARD].get("rules_before")),
+                       modules.host)
     else:
         enter(records.ConfirmFailed(is_answer_lost=GUARD not in results), modules.host)
         if not failure.get("unreachable_node"):

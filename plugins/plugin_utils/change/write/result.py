@@ -9,22 +9,21 @@ controller that is killed leaves true ones.
 
 from __future__ import annotations
 
-import json
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, NamedTuple
 
+import ansible.constants as C
+from ansible import context
 from ansible.utils.display import Display
 
 from ....module_utils.agent.commit_confirm.guard import format_time
 from ....module_utils.messages import first_names
 from ....module_utils.stored.format import StateError
-from ....module_utils.stored.formats import WRITE_RESULT
-from ...common.files import write_private
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.markdown import as_text, bullets, code_block, document, section, table
 from ...common.runtime.awx import is_awx_job
 from ...common.runtime.running_playbook import RunState
 from ...common.runtime.task_result import masked
@@ -35,25 +34,20 @@ from ..journal.outcomes import OutcomeTable
 from ..journal.records import CommandBegun, CommandEnded, Left, Reported
 from ..journal.result import APPLY, CommandResult, result_of
 from ..records.statistics import write_statistics
-from .armed_guards import (
-    console_lines,
-    describe_guards,
-    describe_running_guards,
-    earlier_guards,
-    saved_guards,
-    undo_commands,
-)
-from .commands import rollback_command
+from .armed_guards import console_lines, describe_guards, own_guards
 from .earlier_runs import note_outcomes
-from .runs import attempts_directory
+from .runs import attempts_directory, new_run_id
+from .saved.content import SavedResult, unfinished_hosts
+from .saved.earlier import with_earlier
+from .saved.files import folder_lock, last_result, save_result
+from .saved.markdown import result_markdown, undo_lines, unfinished_text
 from .trials.batch import take_senders
 from .trials.results import summarise_trials, trial_data
+from .undo_advice import all_undo_commands, rollback_advice, undo_advice, what_undo_leaves
 
-_NAME = "result"
-#: GitHub takes no comment above 65,536 characters.
-_MAX_BYTES = 60_000
 _UNDONE = (outcomes.ROLLED_BACK, outcomes.UNCONFIRMED)
-_TITLES = {"rollback": "the rollback", "remove": "the removal"}
+#: The outcomes of a host that a command without a run has changed, or may have.
+_WRITTEN = (outcomes.CHANGED, outcomes.ROLLED_BACK, outcomes.RULES_LEFT, outcomes.INTERRUPTED)
 #: The callback of the playbooks adds its own end. Python may call the roles' function of ``atexit`` before it.
 EARLIER_ENDS: list[Callable[[], None]] = []
 
@@ -69,11 +63,12 @@ class LastLines(NamedTuple):
 
 
 def begin_result(command: str, hosts: Sequence[str], variables: Variables, is_check: bool = False) -> None:
-    """Let the command end with a result for these hosts, which replaces the saved one at once."""
+    """Let the command end with a result for these hosts, which is saved at once."""
     folder = "" if is_check else attempts_directory(variables, may_create_default=True)
     is_wanted = command == APPLY or bool(attempts_directory(variables, may_create_default=False))
-    guards = earlier_guards(os.path.join(folder, f"{_NAME}.json")) if folder else []
-    enter(CommandBegun(command, hosts, is_check, time.time(), folder, is_wanted, guards))
+    inventory = [os.path.realpath(source) for source in context.CLIARGS.get("inventory") or C.DEFAULT_HOST_LIST]
+    enter(CommandBegun(command, hosts, is_check, time.time(), folder, is_wanted, new_run_id(), inventory,
+                       variables.raw["groups"]["all"]))
     save_running_result()
 
 
@@ -81,8 +76,8 @@ def save_running_result() -> None:
     """Save the result so far. The end of the command reports a directory that cannot be written."""
     with saving_lock(), suppress(OSError, StateError):
         result = result_of(all_entries())
-        if folder := _folder_of(result):
-            _save(result, folder, {"expectations": [], "trials": [], "advice": list(_advice(result))})
+        if _folder_of(result):
+            save(result, own_result(result))
 
 
 def _ended(run: RunState, has_succeeded: bool) -> CommandResult:
@@ -104,16 +99,32 @@ def finish_result(run: RunState, has_succeeded: bool) -> LastLines:
     """Save the result of a command that has ended, and return its lines. A later playbook gets a new result."""
     result = _ended(run, has_succeeded)
     enter(Reported())
-    lines = []
-    if result.begin.command:
-        senders = take_senders()
-        tried, advice = summarise_trials(senders), list(_advice(result))
-        content = {"expectations": [line.strip() for line in tried], "trials": trial_data(senders), "advice": advice}
-        advice = [*advice, *_save_last(result, content)]
-        lines = OutcomeTable(result.outcomes, result.begin.is_check).format(Display().columns).splitlines()
-        for paragraph in filter(None, (tried, advice)):
-            lines += ["", *paragraph]
-    return LastLines(list(map(masked, result.notes)), list(describe_guards(result)), lines, _stranded(result))
+    if not result.begin.command:
+        return LastLines(list(map(masked, result.notes)), list(describe_guards(own_guards(result), result)), [],
+                         _stranded(result))
+    senders = take_senders()
+    tried = summarise_trials(senders)
+    own = replace(own_result(result), expectations=[line.strip() for line in tried], trials=trial_data(senders))
+    saved, about_file = _save_last(result, own)
+    unfinished = [line for earlier in saved.earlier if earlier.unfinished
+                  for line in (unfinished_text(earlier), *undo_lines(earlier))]
+    lines = OutcomeTable(result.outcomes, result.begin.is_check).format(Display().columns).splitlines()
+    for paragraph in filter(None, (tried, unfinished, [*own.advice, *about_file])):
+        lines += ["", *paragraph]
+    return LastLines(own.notes, list(describe_guards(saved.guards, result)), lines, _stranded(result))
+
+
+def own_result(result: CommandResult) -> SavedResult:
+    """Return what is saved of a command, without the results of earlier ones and without its connections."""
+    begin, now, run_ids = result.begin, time.time(), result.run_ids()
+    hosts = {host: outcome._replace(details=masked(outcome.details)) for host, outcome in result.outcomes.items()}
+    return SavedResult(
+        id=begin.result_id, command=begin.command, started=format_time(begin.time),
+        ended=format_time(now) if result.is_ended else None, saved=now, complete=result.is_complete,
+        reason=masked(result.reason), inventory=begin.inventory, run_ids=run_ids, hosts=hosts,
+        notes=list(map(masked, result.notes)), advice=list(_advice(result)), guards=own_guards(result),
+        unfinished=unfinished_hosts(hosts, run_ids), undo=all_undo_commands(result),
+        undone=sorted({host.undone.run_id for host in result.hosts.values() if host.undone}))
 
 
 def _stranded(result: CommandResult) -> list[str]:
@@ -141,23 +152,16 @@ def _advice(result: CommandResult) -> Iterator[str]:
     elif result.is_ended and not result.is_complete and _hosts_with(result, *outcomes.UNFINISHED):
         yield "Correct the cause, and run the command again."
     if result.is_write:
-        yield from _undo_advice(result, is_undone)
+        yield from undo_advice(result, is_undone) if result.is_ended else _running_undo_advice(result)
+        yield from what_undo_leaves(result)
+    yield from rollback_advice(result)
 
 
-def _undo_advice(result: CommandResult, is_undone: bool) -> Iterator[str]:
-    if not result.is_ended:
-        for run_id in reversed(result.run_ids()):
-            hosts = [name for name, host in result.hosts.items() if host.turns and host.turns[-1].run_id == run_id]
-            yield from (f"To undo run {run_id}: {command}" for command in undo_commands(result, run_id, hosts))
-            yield from console_lines(result, run_id, hosts)
-        return
-    for run_id, hosts in result.undoable().items():
-        # Rollback has the same hosts as apply.
-        is_whole = result.is_complete and result.begin.command == APPLY
-        commands = [rollback_command(run_id)] if is_whole else undo_commands(result, run_id, hosts)
-        purpose = "undo this run" if result.is_complete else (
-            f"take {compact_hosts(hosts)} back{', too' if is_undone else ''}")
-        yield from (f"To {purpose}: {command}" for command in commands)
+def _running_undo_advice(result: CommandResult) -> Iterator[str]:
+    for undo in all_undo_commands(result):
+        yield f"To undo run {undo.run_id}: {undo.command}"
+        yield from console_lines([guard for guard in own_guards(result)
+                                  if guard.run_id == undo.run_id and guard.host in undo.hosts])
 
 
 def _folder_of(result: CommandResult) -> str:
@@ -165,68 +169,33 @@ def _folder_of(result: CommandResult) -> str:
     return result.begin.folder if result.runs or result.begin.is_wanted else ""
 
 
-def _save_last(result: CommandResult, content: Mapping[str, Any]) -> list[str]:
-    """Save the result of a command that has ended, and return a line about that."""
+def _save_last(result: CommandResult, own: SavedResult) -> tuple[SavedResult, list[str]]:
+    """Save the result of a command that has ended. Return what was saved, and a line about that."""
     folder = _folder_of(result)
     if not folder:
-        return []
+        return own, []
     try:
-        path = _save(result, folder, content)
+        saved, path = save(result, own)
         if result.is_write:
             marks = {name: host.turns[-1].member.turn.marks if host.turns else ()
                      for name, host in result.hosts.items()}
-            undone = {host: (marks[host], masked(result.outcomes[host].details))
-                      for host in _hosts_with(result, *_UNDONE)}
-            note_outcomes(folder, "".join(result.run_ids()[-1:]), undone,
+            undone = {host: (marks[host], own.hosts[host].details) for host in _hosts_with(result, *_UNDONE)}
+            note_outcomes(folder, "".join(own.run_ids[-1:]), undone,
                           {host: marks[host] for host in _hosts_with(result, outcomes.CHANGED)})
     except (OSError, StateError) as error:
-        return [f"nodenet_dir: the result cannot be saved in {folder}: {getattr(error, 'strerror', None) or error}"]
-    return [] if is_awx_job() else [f"The result is saved in {os.path.relpath(path)}"]
+        problem = getattr(error, "strerror", None) or error
+        return own, [f"nodenet_dir: the result cannot be saved in {folder}: {problem}"]
+    return saved, [] if is_awx_job() else [f"The result is saved in {os.path.relpath(path)}"]
 
 
-def _save(result: CommandResult, folder: str, of_end: Mapping[str, Any]) -> str:
-    """Write the files, and return the path of the Markdown. Raises ``OSError`` and ``StateError``."""
-    json_path, markdown_path = (os.path.join(folder, f"{_NAME}.{suffix}") for suffix in ("json", "md"))
-    os.makedirs(folder, mode=0o700, exist_ok=True)
-    WRITE_RESULT.check_replaceable(json_path)
-    content = {
-        "command": result.begin.command, "started": format_time(result.begin.time),
-        "ended": format_time(time.time()) if result.is_ended else None, "complete": result.is_complete,
-        "run_ids": result.run_ids(), "notes": list(map(masked, result.notes)),
-        "hosts": {host: outcome._replace(details=masked(outcome.details))._asdict()
-                  for host, outcome in result.outcomes.items()},
-        "guards": saved_guards(result), **of_end}
-    write_private(json_path, json.dumps(WRITE_RESULT.stamp(content), indent=1).encode())
-    write_private(markdown_path, _markdown(result, content).encode())
-    return markdown_path
-
-
-def _markdown(result: CommandResult, content: Mapping[str, Any]) -> str:
-    of_hosts = OutcomeTable(result.outcomes, check_mode=False)
-    header, *rows = of_hosts.rows()
-    runs = "".join(f"Run {run_id}. " for run_id in content["run_ids"])
-    count, times = as_text(of_hosts.count()), f"Ended at {content['ended']}."
-    if not result.is_ended:
-        count, times = f"Incomplete. {count}", (f"The command has started at {content['started']}. It is still "
-                                                "running, or it was cancelled or killed.")
-    lines = [f"# Result of {_TITLES.get(content['command'], 'the write')}", "", f"**{count}.** {as_text(runs)} {times}",
-             "", *table(header, [[masked(cell) for cell in row] for row in rows])]
-    guards = describe_guards(result) if result.is_ended else describe_running_guards(result)
-    steps = [*content["notes"], *guards, *_stranded(result), *content["advice"]]
-    lines += section("Next steps", code_block("text", steps) if steps else [])
-    lines += section("Expectations", bullets(content["expectations"]))
-    # The broken ones must not be cut off.
-    trials = [[trial["connection"], *(_tally_text(trial[phase]) for phase in ("before", "after", "again"))]
-              for trial in sorted(content["trials"], key=lambda trial: not trial["broken"])]
-    if trials:
-        lines += section("Connections", table(("connection", "before", "after", "after the rollback"), trials))
-    return document(lines, _MAX_BYTES, f"{_NAME}.json has all connections.")
-
-
-def _tally_text(tally: Mapping[str, Any] | None) -> str:
-    if tally is None:
-        return ""
-    if tally["not_tried"]:
-        return f"not tried: {tally['not_tried']}"
-    total = tally["worked"] + tally["failed"]
-    return f"{tally['failed']} of {total} {tally['error']}" if tally["failed"] else f"{total} of {total} worked"
+def save(result: CommandResult, own: SavedResult) -> tuple[SavedResult, str]:
+    """Return what is saved, and the path of the Markdown. Raises ``OSError`` and ``StateError``."""
+    folder = result.begin.folder
+    with folder_lock(folder):
+        saved = with_earlier(own, result, last_result(folder))
+        # While the command runs, its table has its own guards.
+        guards = [guard for guard in saved.guards if result.is_ended or guard.run_id not in result.runs]
+        steps = [*own.notes, *describe_guards(guards, result), *_stranded(result), *own.advice]
+        has_written = bool(own.run_ids or _hosts_with(result, *_WRITTEN))
+        names = list(result.runs) or [result.begin.result_id]
+        return saved, save_result(folder, saved, result_markdown(saved, steps), names, has_written)

@@ -9,7 +9,6 @@ that a rollback which answers one of them does not undo the good run before it.
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
 import secrets
@@ -35,6 +34,7 @@ from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
 from ..journal.entries import all_entries
 from ..journal.records import RunNamed
+from .saved.files import folder_lock
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"
@@ -179,15 +179,9 @@ def note_attempt(folder: str, hosts: Collection[str], attempt: FailedAttempt | N
     if not folder or not hosts:
         return
     try:
-        os.makedirs(folder, mode=0o700, exist_ok=True)
-        lock = os.open(folder, os.O_RDONLY)
-        try:
-            # Each host of a role can be refused in its own process. NFS cannot lock a directory.
-            with suppress(OSError):
-                fcntl.flock(lock, fcntl.LOCK_EX)
+        # Each host of a role can be refused in its own process.
+        with folder_lock(folder):
             _replace_attempts(folder, hosts, attempt)
-        finally:
-            os.close(lock)
     except (OSError, StateError) as error:
         Display().warning(f"nodenet_dir: the result of this run cannot be noted in {folder}: "
                           f"{getattr(error, 'strerror', None) or error}. If it fails, a rollback must name its run in "

@@ -52,7 +52,8 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, 
     modules.record.save()
     result = modules.guard({"state": "rolled_back", **arguments}) if arguments else {}
     enter(UndoEnded(error_of(result), bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
-                    result.get("not_restored") or (), result.get("reason") or ""), modules.host)
+                    result.get("not_restored") or (), bool(result.get("rules_left")), result.get("reason") or ""),
+          modules.host)
     return {key: value for key, value in result.items() if key in ("changed", "diff", "warnings")}
 
 
