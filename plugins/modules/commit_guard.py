@@ -20,6 +20,8 @@ description:
     meantime are kept.
   - The rules of a running kube-proxy or Felix are left to it, unless the run has written them with C(takeover) beside
     the same process, or O(takeover) is set.
+  - A run whose rules were left stays undoable. Roll it back again with O(run_id) and O(undo_confirmed), either with
+    O(takeover) or after that program has stopped. This ends when a later write changes the same module.
   - The guard runs on the node and needs neither Ansible nor the controller. It is a systemd timer, or a background
     process where systemd cannot manage the network namespace.
   - If the node restarts while a guard is armed, it restores the previous rules at boot. This needs systemd or a call of
@@ -178,6 +180,15 @@ not_restored:
   type: list
   elements: str
   version_added: 0.5.0
+rules_before:
+  description: The modules whose chains had rules before the run, whoever had written them. Chains that a kubelet also
+    fills do not count. It is null if the node no longer has the snapshot of the run, or if that lacks the tables of
+    nftables.
+  returned: for O(state=confirmed) and O(state=rolled_back)
+  type: list
+  elements: str
+  sample: [kube_nat_chains, calico_masq]
+  version_added: 0.14.0
 reason:
   description: The expected connections that the run has broken. With C(node_probe_expectations), a node tries these by
     itself.
@@ -207,10 +218,11 @@ runs:
       description: When the guard was armed, in seconds since 1970.
       type: float
     outcome:
-      description: V(armed), V(confirmed) or V(rolled_back).
+      description: V(armed), V(confirmed), V(rolled_back), or V(rules_left) if its rollback has left rules to kube-proxy
+        or Felix.
       type: str
     has_snapshot:
-      description: Whether the node has the state before this run.
+      description: Whether the node has the state before this run. Several runs can have that.
       type: bool
     wrote:
       description: See RV(wrote). It is null for a run of a release before 0.12.0.

@@ -28,7 +28,7 @@ from ..state_dir import PENDING, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from . import last_applied
-from .commit_confirm import guard, later_changes, writes
+from .commit_confirm import guard, later_changes, left_rules, writes
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import contradictions
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
@@ -122,6 +122,8 @@ class _Session:
         #: The result of the module's ``input_check``. None until ``_build`` has run.
         self._plan_check: PlanCheck | None = None
         self._changes_rules = False
+        #: Whether the run changes rules or options without a guard.
+        self._is_later_change = False
         #: Whether the node keeps an older cluster file, because that gives the same rules.
         self._keeps_cluster = False
         #: In a handover to the follower: the old values of the changed options, if they are known.
@@ -133,6 +135,8 @@ class _Session:
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
         result = result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
+        if self._is_later_change:
+            left_rules.note_replaced(self._state_dir, self._module.name)
         return result._replace(is_followed=self._followed_objects is not None, older_objects=self._older_objects,
                                last_stamp=self._last_stamp)
 
@@ -270,6 +274,7 @@ class _Session:
             guard.note_written(self._state_dir, self._module.name)
         elif kind != writes.OBJECTS:
             later_changes.note(self._state_dir, self._module.name)
+            self._is_later_change = True
 
     def _with_review(self, result: RunResult) -> RunResult:
         # The rules of a followed node have the endpoints that the run has.

@@ -12,11 +12,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ..agent.commit_confirm import guard, history, later_changes, own_trials, rollback, writes
+from ..agent.commit_confirm import guard, history, later_changes, left_rules, own_trials, rollback, writes
 from ..agent.commit_confirm.agent_check import check_guard
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
+from ..agent.commit_confirm.rules_before import read_rules_before
 from ..agent.commit_confirm.steps import diff_steps
 from ..agent.installed_agent import check_agent
 from ..agent.lock import locked
@@ -109,17 +110,33 @@ def _confirm(options: GuardOptions, warn: Warn) -> Result:
         current = guard.read_armed(state_dir)
         if current is None or current.run_id != run_id:
             if guard.last_outcome(state_dir, run_id)[0] == guard.CONFIRMATION:
-                return {"changed": False}
+                return {"changed": False, "rules_before": _rules_before_ended_run(options)}
             raise StateError(_why_not_armed(options, current))
         if not options.check_mode:
             confirm(state_dir, current)
+        # This comes after the deciding step, so that a large snapshot cannot let the guard expire.
+        rules_before = read_rules_before(state_dir, guard.SNAPSHOT)
+        if not options.check_mode:
             try_to_finish_confirmation(state_dir, warn)
-        return {"changed": True, "guard": current.as_result(state_dir),
+        return {"changed": True, "guard": current.as_result(state_dir), "rules_before": rules_before,
                 "wrote": writes.read(state_dir, run_id, current.since).kinds()}
 
 
+def _rules_before_ended_run(options: GuardOptions) -> list[str] | None:
+    """Return ``rules_before`` of a run without a guard; None if the node no longer has its snapshot."""
+    state_dir = options.directory
+    with contextlib.suppress(StateError):
+        if run := history.with_left_rules(state_dir, options.run):
+            return read_rules_before(state_dir, left_rules.snapshot_path(run.run_id, run.since))
+        runs = [run for run in history.read(state_dir) if run.run_id == options.run]
+        # During a confirmation, the snapshot can still be that of the run before.
+        if history.last_change(history.read(state_dir)) in runs[-1:] and not state_dir.exists(*guard.CONFIRMED):
+            return read_rules_before(state_dir, guard.PREVIOUS_SNAPSHOT)
+    return None
+
+
 def _roll_back(options: GuardOptions, warn: Warn) -> Result:
-    """Undo the run that is armed, or the last confirmed one."""
+    """Undo the run that is armed, the last confirmed one, or the rules that an earlier rollback has left."""
     state_dir = options.directory
     messages: list[str] = []
     with _lock(options, _blockers(options, lambda armed: options.run in ("", armed.run_id), messages.append)):
@@ -130,18 +147,66 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
                 rollback.check_recorded(state_dir)
         current = guard.read_armed(state_dir)
         is_armed = current is not None and current.run_id == options.run
-        if options.run and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
-            return _not_rolled_back(options, current)
-        plan = _plan(options, current, warn, messages.append)
-        restored = plan.describe()
-        if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir)):
-            _carry_out(options, current, bool(restored), messages)
-            if guard.is_unfinished(state_dir):
-                warn(f"the node is rolled back, but cannot record that in {state_dir.path}. Check that the disk is "
-                     "neither full nor read-only. Until then, no run can write.")
-        return {"changed": bool(restored or current), "restored": restored, "not_restored": list(plan.not_restored),
-                "guard": current.as_result(state_dir) if current else None,
-                "diff": diff_steps(plan.steps, options.diff_limit), "messages": messages}
+        if not options.run or is_armed or (options.undo_confirmed and _is_last_change(options, current)):
+            return _roll_back_run(options, current, warn, messages)
+        if left := _run_with_left_rules(options, current):
+            return {**_roll_back_left(options, left, warn, messages), **_own_reason(options)}
+        return _not_rolled_back(options, current)
+
+
+def _roll_back_run(options: GuardOptions, current: ArmedGuard | None, warn: Warn, messages: list[str]) -> Result:
+    """Undo the run that is armed, or else the last confirmed one."""
+    state_dir = options.directory
+    plan = _plan(options, current, warn, messages.append)
+    restored = plan.describe()
+    concerns_left_rules = plan.left_modules or left_rules.read_stored(state_dir)
+    if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir) or concerns_left_rules):
+        _carry_out(options, current, bool(restored), messages)
+        if guard.is_unfinished(state_dir):
+            warn(f"the node is rolled back, but cannot record that in {state_dir.path}. Check that the disk is "
+                 "neither full nor read-only. Until then, no run can write.")
+    return {**_result_of(plan, options, messages), "changed": bool(restored or current),
+            "guard": current.as_result(state_dir) if current else None}
+
+
+def _run_with_left_rules(options: GuardOptions, current: ArmedGuard | None) -> history.Run | None:
+    """Return the run if this task can restore its left rules. Raises ``StateError`` if something is in the way."""
+    state_dir = options.directory
+    run = history.with_left_rules(state_dir, options.run)
+    if run is None:
+        return None
+    # Without this option, the task is the answer to a failure, which may come after the next run has begun.
+    if not options.undo_confirmed and (run.outcome == history.UNDONE or guard.is_unfinished(state_dir)):
+        return None
+    if current is not None:
+        raise StateError(guard.guarded_by(state_dir, current))
+    guard.check_no_rollback(state_dir)
+    return run
+
+
+def _roll_back_left(options: GuardOptions, run: history.Run, warn: Warn, messages: list[str]) -> Result:
+    """Restore the rules that an earlier rollback of the run has left to kube-proxy or Felix."""
+    state_dir = options.directory
+    plan = rollback.again_after_hang(
+        partial(rollback.plan_left, state_dir, run, options.lock_timeout, options.takeover), messages.append)
+    _warn_about_programs(plan, warn)
+    if plan.restored_modules and not options.check_mode:
+        def undo(log: Warn) -> bool:
+            rollback.again_after_hang(
+                partial(rollback.roll_back_left, state_dir, run, log, options.lock_timeout, options.takeover), log)
+            return True
+
+        check_agent(state_dir)
+        try:
+            run_to_completion(undo, messages.append)
+        except NetfilterError as error:
+            raise ReconcileError(str(error), {"changed": bool(plan.describe()), "messages": messages}) from None
+    return {**_result_of(plan, options, messages), "changed": bool(plan.restored_modules), "guard": None}
+
+
+def _result_of(plan: rollback.RollbackPlan, options: GuardOptions, messages: list[str]) -> Result:
+    return {"restored": plan.describe(), "not_restored": list(plan.not_restored), "rules_before": plan.rules_before,
+            "diff": diff_steps(plan.steps, options.diff_limit), "messages": messages}
 
 
 def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Warn) -> rollback.RollbackPlan:
@@ -154,9 +219,13 @@ def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Wa
     plan = rollback.again_after_hang(make_plan, log)
     if current is None:
         _warn_about_later_changes(options, warn)
+    _warn_about_programs(plan, warn)
+    return plan
+
+
+def _warn_about_programs(plan: rollback.RollbackPlan, warn: Warn) -> None:
     for sentence in (*plan.not_restored, *plan.warnings):
         warn(f"{sentence}.")
-    return plan
 
 
 def _warn_about_later_changes(options: GuardOptions, warn: Warn) -> None:
@@ -247,12 +316,18 @@ def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str]
 
 def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Result:
     """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
-    outcome, at, reason = guard.last_outcome(options.directory, options.run)
+    outcome, at, _reason = guard.last_outcome(options.directory, options.run)
     if outcome == guard.CONFIRMATION and not options.undo_confirmed:
         raise ReconcileError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.",
                              {"changed": False, "is_confirmed": True})
-    result = {"changed": False, "restored": [], "not_restored": [], "diff": [],
-              "messages": [_why_not_armed(options, current)]}
+    return {"changed": False, "restored": [], "not_restored": [], "diff": [],
+            "rules_before": _rules_before_ended_run(options), "messages": [_why_not_armed(options, current)],
+            **_own_reason(options)}
+
+
+def _own_reason(options: GuardOptions) -> Result:
+    """Return the result ``reason`` if the node has rolled back because of its own trials."""
+    outcome, _at, reason = guard.last_outcome(options.directory, options.run)
     if outcome == guard.ROLLED_BACK and own_trials.was_undone(options.directory, options.run):
-        result["reason"] = reason
-    return result
+        return {"reason": reason}
+    return {}

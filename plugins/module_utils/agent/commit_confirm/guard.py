@@ -45,6 +45,8 @@ PREVIOUS_WRITTEN = (PREVIOUS, "written.json")
 #: Outcomes of a run with a guard.
 CONFIRMATION = "confirmed"
 ROLLED_BACK = "rolled_back"
+#: Rolled back, except for rules that kube-proxy or Felix owned then. No file has this value: see ``left_rules.py``.
+RULES_LEFT = "rules_left"
 
 _RUN_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}")
 _FIELDS: dict[str, Any] = {"run_id": str, "since": (int, float), "deadline": (int, float), "timer": str, "agent": str,

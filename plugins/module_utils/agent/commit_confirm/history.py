@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from ...state_dir import GUARD, PREVIOUS, StateDir
 from ...stored.format import StateError
-from . import guard, writes
+from . import guard, left_rules, writes
 
 HISTORY = (GUARD, "history.json")
 
@@ -95,8 +95,26 @@ def as_result(state_dir: StateDir) -> list[dict[str, Any]]:
     kinds = {key: record.kinds() for key, record in writes.read_all(state_dir).items()}
     public = {UNDONE: guard.ROLLED_BACK, UNCHANGED: guard.CONFIRMATION}
     return [{"run_id": run.run_id, "since": run.since, "outcome": public.get(run.outcome, run.outcome),
-             "has_snapshot": run.outcome == ARMED or run is change, "wrote": kinds.get((run.run_id, run.since))}
-            for run in runs if run.outcome != UNCHANGED or kinds.get((run.run_id, run.since))]
+             "has_snapshot": run.outcome in (ARMED, guard.RULES_LEFT) or run is change,
+             "wrote": kinds.get((run.run_id, run.since))}
+            for run in _with_left_rules(state_dir, runs)
+            if run.outcome != UNCHANGED or kinds.get((run.run_id, run.since))]
+
+
+def with_left_rules(state_dir: StateDir, run_id: str) -> Run | None:
+    """Return the newest run with this id if it has left rules. Raises ``StateError`` if a file is damaged."""
+    if not left_rules.read_stored(state_dir):
+        return None
+    runs = read(state_dir)
+    run = next((run for run in reversed(runs) if run.run_id == run_id and run.outcome != UNCHANGED), None)
+    return run if run and (run.run_id, run.since) in left_rules.read(state_dir, runs) else None
+
+
+def _with_left_rules(state_dir: StateDir, runs: list[Run]) -> list[Run]:
+    """Return the runs with the outcome ``RULES_LEFT`` where it applies."""
+    left = left_rules.read(state_dir, runs)
+    return [run._replace(outcome=guard.RULES_LEFT) if (run.run_id, run.since) in left and run.outcome != ARMED else run
+            for run in runs]
 
 
 def writes_of_last_change(state_dir: StateDir) -> writes.RunWrites:
@@ -127,8 +145,8 @@ def _with_run(runs: list[Run], run: Run) -> list[Run]:
 
 
 def _write(state_dir: StateDir, runs: list[Run]) -> None:
-    change = last_change(runs)
-    kept = [run for run in runs[:-_LENGTH] if run is change] + runs[-_LENGTH:]
+    change, left = last_change(runs), left_rules.read_stored(state_dir)
+    kept = [run for run in runs[:-_LENGTH] if run is change or (run.run_id, run.since) in left] + runs[-_LENGTH:]
     state_dir.write_json({"runs": [run._asdict() for run in kept]}, *HISTORY)
 
 

@@ -12,6 +12,7 @@ A program can be killed at any moment, so every change of the state directory is
 - *Roll back*: restore the rules, then remove ``armed.json``, then the other files. As long as ``armed.json`` exists,
   the rollback can start again from the beginning.
 - *Roll back a confirmed run*: the same with ``rolling-back.json``, which is written first.
+- *Roll back the rules that were left to kube-proxy or Felix*: restore them, then change ``left.json``.
 
 A write can also fail at any moment. Before the deciding step, that is an error, and nothing has changed. After it, it
 is a warning: the file of that step stays, and ``valid_configurations`` tells what the other files should say.
@@ -38,10 +39,11 @@ from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare, locked
-from . import clock, guard, history, later_changes, old_settings, timer, writes
+from . import clock, guard, history, later_changes, left_rules, old_settings, timer, writes
 from .blockers import Blockers
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
+from .rules_before import modules_with_rules
 from .scope import RollbackScope, programs_by_module
 from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
@@ -80,6 +82,11 @@ class RollbackPlan(NamedTuple):
     warnings: Sequence[str] = ()
     #: The sysctls and files to restore. Only a run that is not confirmed has them.
     settings: Sequence[old_settings.OldSetting] = ()
+    #: The modules whose rules are left to kube-proxy or Felix, and those that get the state before the run.
+    left_modules: Sequence[str] = ()
+    restored_modules: Sequence[str] = ()
+    #: The modules that had rules before the run. None if that is unknown.
+    rules_before: list[str] | None = None
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
@@ -92,6 +99,8 @@ def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: 
     """Take a snapshot and start the timer. No guard may be armed. Raises ``NetfilterError``."""
     check_recorded(state_dir)
     remove_guard_files(state_dir)
+    runs = history.read(state_dir)
+    left_rules.prune(state_dir, runs, history.last_change(runs))
     write_snapshot(state_dir, take_snapshot(state_dir, lock_timeout), guard.SNAPSHOT)
     now = time.time()
     armed = ArmedGuard(run_id, now, now + timeout, timer.available_timer(), agent, controller)
@@ -156,7 +165,8 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     settings = () if scope.has_new_program() else _old_settings(state_dir, warnings)
     return RollbackPlan(steps, _changed_records(snapshot, scope.changeable(recorded)),
                         _option_records(snapshot, scope.changeable()), list(kept.values()), scope.left_rules(),
-                        [*warnings, *(scope.overridden() if any(steps) else ())], settings)
+                        [*warnings, *(scope.overridden() if any(steps) else ())], settings, scope.left_modules(),
+                        scope.changeable(scope.with_rules), modules_with_rules(snapshot))
 
 
 def _old_settings(state_dir: StateDir, warnings: list[str]) -> list[old_settings.OldSetting]:
@@ -247,6 +257,8 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
     with _recording(log):
         for configuration in plan.configurations:
             last_applied.store(state_dir, configuration)
+    with _recording(log):
+        left_rules.note_left(state_dir, armed.run_id, armed.since, plan.left_modules, guard.SNAPSHOT)
     _disarm(state_dir, armed, "; ".join([reason, *plan.not_restored]), log)
     nothing = "nothing" if plan.not_restored else "nothing, because nothing had changed"
     log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or nothing}")
@@ -282,7 +294,24 @@ def plan_previous(state_dir: StateDir, lock_timeout: int, takeover: bool = False
     if previous is None:
         raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed "
                          f"({state_dir.file(*guard.PREVIOUS_SNAPSHOT)} does not exist)")
-    scope = _scope_of_previous(state_dir, takeover)
+    return _plan_ended_run(state_dir, previous, _scope_of_previous(state_dir, takeover), lock_timeout)
+
+
+def plan_left(state_dir: StateDir, run: history.Run, lock_timeout: int, takeover: bool = False) -> RollbackPlan:
+    """Return what restores the rules that the rollback of a run has left. Raises ``NetfilterError``."""
+    path = left_rules.snapshot_path(run.run_id, run.since)
+    snapshot = read_snapshot(state_dir, path)
+    if snapshot is None:
+        raise StateError(f"{state_dir.file(*path)} is missing, so the old state is unknown")
+    modules = left_rules.read(state_dir, history.read(state_dir)).get((run.run_id, run.since), [])
+    scope = RollbackScope(state_dir, writes.read(state_dir, run.run_id, run.since), modules, takeover)
+    plan = _plan_ended_run(state_dir, snapshot, scope, lock_timeout)
+    return plan._replace(configurations=[configuration for configuration in plan.configurations
+                                         if configuration.module in plan.restored_modules])
+
+
+def _plan_ended_run(state_dir: StateDir, previous: Snapshot, scope: RollbackScope, lock_timeout: int) -> RollbackPlan:
+    """Return what restores the rules and configurations of a run whose guard is no longer armed."""
     followed = _followed_steps(state_dir, previous, scope.followed())
     kept, warnings = _left_to_follower(state_dir, previous, scope)
     old = {**previous.applied, **kept}
@@ -291,7 +320,8 @@ def plan_previous(state_dir: StateDir, lock_timeout: int, takeover: bool = False
                       if last_applied.read(state_dir, APPLIED, module) != old.get(module)]
     steps, modules = _steps(previous, scope, followed, lock_timeout), scope.changeable(scope.written)
     return RollbackPlan(steps, _changed_records(previous, modules), _option_records(previous, modules), configurations,
-                        scope.left_rules(), [*warnings, *(scope.overridden() if any(steps) else ())])
+                        scope.left_rules(), [*warnings, *(scope.overridden() if any(steps) else ())], (),
+                        scope.left_modules(), scope.changeable(scope.with_rules), modules_with_rules(previous))
 
 
 def _scope_of_previous(state_dir: StateDir, takeover: bool) -> RollbackScope:
@@ -315,12 +345,36 @@ def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_T
     with _recording(log):
         for configuration in plan.configurations:
             last_applied.store(state_dir, configuration)
+        _note_left_by_previous(state_dir, plan)
         history.mark_undone(state_dir)
         for path in guard.ROLLING_BACK_FILES:
             state_dir.remove(*path)
         later_changes.clear_runtime_files()
         later_changes.clear_stored(state_dir)
     log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
+
+
+def _note_left_by_previous(state_dir: StateDir, plan: RollbackPlan) -> None:
+    runs = history.read(state_dir)
+    if change := history.last_change(runs):
+        # A repeated rollback must not take the rules of a program that has started since for those of the run.
+        if change.outcome == guard.CONFIRMATION:
+            left_rules.note_left(state_dir, change.run_id, change.since, plan.left_modules, guard.PREVIOUS_SNAPSHOT)
+        left_rules.note_restored(state_dir, runs[runs.index(change):], plan.restored_modules)
+
+
+def roll_back_left(state_dir: StateDir, run: history.Run, log: Log, lock_timeout: int, takeover: bool) -> None:
+    """Restore the rules that the rollback of a run has left. Raises ``NetfilterError``, and can then be repeated."""
+    plan = plan_left(state_dir, run, lock_timeout, takeover)
+    restored = [*_restore(plan, log), *_describe_configurations(plan.configurations)]
+    for sentence in plan.not_restored:
+        log(f"warning: {sentence}")
+    with _recording(log):
+        for configuration in plan.configurations:
+            last_applied.store(state_dir, configuration)
+        runs = history.read(state_dir)
+        left_rules.note_restored(state_dir, runs[runs.index(run):], plan.restored_modules)
+    log(f"the rules that were left of run {run.run_id} are rolled back; restored: {', '.join(restored) or 'nothing'}")
 
 
 def _describe_configurations(configurations: Sequence[Configuration]) -> list[str]:

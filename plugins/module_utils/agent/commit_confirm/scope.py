@@ -60,6 +60,10 @@ class RollbackScope:
             owner.is_program and not self._run.has_seen(module, owner.programs)
             for module, owner in self.owners.items())
 
+    def left_modules(self) -> list[str]:
+        """Return the modules that have written rules which a running program owns."""
+        return [module for module in self.with_rules if self.owners[module].is_program]
+
     def left_rules(self) -> list[str]:
         """Return a sentence without its full stop for each program that keeps the rules of modules of the run."""
         return [owner.describe(modules) for owner, modules in self._by_program(self.written) if owner.is_program]

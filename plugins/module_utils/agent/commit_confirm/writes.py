@@ -16,6 +16,7 @@ from ...netfilter.kernel.process_tree import read_process
 from ...netfilter.kernel.programs import OtherProgram
 from ...state_dir import GUARD, StateDir
 from ...stored.format import StateError
+from ..last_applied import MODULE_ORDER
 from . import guard
 
 WRITES = (GUARD, "writes.json")
@@ -42,6 +43,12 @@ class RunWrites(NamedTuple):
     def with_rules(self, modules: Sequence[str]) -> list[str]:
         """Return those of the modules in ``written.json`` that have changed rules, or may have."""
         return [module for module in modules if self.modules.get(module, RULES) == RULES]
+
+    def changed_modules(self) -> list[str]:
+        """Return the modules whose rules or options a confirmed run has changed; all if it has no record."""
+        if not self.modules:
+            return list(MODULE_ORDER)
+        return [module for module, kind in self.modules.items() if kind != OBJECTS]
 
     def kinds(self) -> list[str]:
         """Return what the run has written, the most important first; nothing if that is unknown."""

@@ -1,0 +1,58 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Tells from the snapshot of a run which modules had rules before it, whoever had written them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ...kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP, MARK_MASQ, POSTROUTING
+from ...netfilter.errors import NetfilterError
+from ...netfilter.nftables.model import NftTable
+from ...reconcile.owner import SERVICE_MODULE
+from ...state_dir import StateDir
+from ..last_applied import MODULE_ORDER
+from .owned import OwnedState
+from .parts import PART_OWNERS, parse_parts
+from .snapshot import Snapshot, read_snapshot
+
+#: A kubelet or a CNI plugin can fill these chains on a node that has no rules for Services.
+_OF_ANY_NODE = (FIREWALL, MARK_DROP, MARK_MASQ, POSTROUTING)
+
+
+def read_rules_before(state_dir: StateDir, path: tuple[str, str]) -> list[str] | None:
+    """Return the result of :func:`modules_with_rules` for a file; None if it is missing or damaged."""
+    with suppress(NetfilterError):
+        if snapshot := read_snapshot(state_dir, path):
+            return modules_with_rules(snapshot)
+    return None
+
+
+def modules_with_rules(snapshot: Snapshot) -> list[str] | None:
+    """Return the modules with a rule in one of their chains; None if the snapshot lacks the tables of nftables."""
+    if not (snapshot.tables and snapshot.parts):
+        return None
+    try:
+        parts = parse_parts(snapshot.parts)
+    except NetfilterError:
+        return None
+    return [module for module in MODULE_ORDER
+            if _is_in_iptables(snapshot, module) or _is_in_nftables(snapshot, parts, module)]
+
+
+def _is_in_iptables(snapshot: Snapshot, module: str) -> bool:
+    for family, saved in snapshot.families.items():
+        owned = OwnedState(family, [module])
+        if any(rules and name not in _OF_ANY_NODE for tables in saved.tables.values()
+               for chains in owned.chains(tables).values() for name, rules in chains.items()):
+            return True
+    return False
+
+
+def _is_in_nftables(snapshot: Snapshot, parts: Mapping[str, NftTable], module: str) -> bool:
+    if module == SERVICE_MODULE:
+        return any(snapshot.tables.values())
+    return any(table.chains[name].rules for family, table in parts.items()
+               for name in PART_OWNERS[module](family).owned_chains if name in table.chains)
