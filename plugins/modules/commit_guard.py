@@ -18,8 +18,8 @@ description:
   - A rollback restores the rules and sets of each module that has changed them since the guard was armed. Of a module
     that has only stored its configuration, it restores only that. Rules that other programs have written in the
     meantime are kept.
-  - The rules of a running kube-proxy or Felix are left to it, unless the run has written them with C(takeover) beside
-    the same process, or O(takeover) is set.
+  - The rules of a running kube-proxy or Felix are left to it, unless O(takeover) is set, or the run has written them
+    with C(takeover). After the confirmation, the latter counts only until that program restarts.
   - A run whose rules were left stays undoable. Roll it back again with O(run_id) and O(undo_confirmed), either with
     O(takeover) or after that program has stopped. This ends when a later write changes the same module.
   - The guard runs on the node and needs neither Ansible nor the controller. It is a systemd timer, or a background
@@ -175,7 +175,7 @@ restored:
   elements: str
   sample: [ipv4 nat, last-applied configuration of kube_nat_chains]
 not_restored:
-  description: Says which rules stay as they are, because kube-proxy or Felix is running.
+  description: Says which rules and sysctls stay as they are, because kube-proxy or Felix is running.
   returned: for O(state=rolled_back)
   type: list
   elements: str

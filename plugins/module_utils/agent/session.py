@@ -182,7 +182,11 @@ class _Session:
         owner = self._owner()
         if not owner.is_program:
             return None
-        self._context.warnings.append(f"{describe(owner.programs)}, so its rules are left to it.")
+        # This loads the code of all modules.
+        from .left_backends import other_place_warnings
+
+        self._context.warnings += [f"{describe(owner.programs)}, so its rules are left to it.",
+                                   *other_place_warnings(self._stored, self._context, owner.programs[0].name)]
         return RunResult(PlanSummary(), timings=self._context.timer.timings, left_to=owner.programs[0].name)
 
     def _cache(self) -> ResultCache | None:

@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import run_to_completion
+from ...netfilter.kernel.programs import describe
 from ...node_state.from_kernel import KernelState
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...state_dir import APPLIED, PENDING, StateDir, WriteError
@@ -76,7 +77,7 @@ class RollbackPlan(NamedTuple):
     options: Mapping[str, Record]
     #: The last-applied configurations to restore. A run that is not confirmed needs one only after a handover.
     configurations: Sequence[Configuration] = ()
-    #: Says which rules of the run stay, because kube-proxy or Felix manages them now.
+    #: Says which rules and sysctls of the run stay, because kube-proxy or Felix runs now.
     not_restored: Sequence[str] = ()
     #: Says what stops working.
     warnings: Sequence[str] = ()
@@ -155,16 +156,20 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
     written = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    scope = RollbackScope(state_dir, writes.read(state_dir, armed.run_id, armed.since), written, takeover)
+    scope = RollbackScope(state_dir, writes.read(state_dir, armed.run_id, armed.since), written, takeover, is_armed=True)
     steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope.followed()), lock_timeout,
                    scope.lost_by_reboot() if rebooted else ())
     # A run can replace a record without a write.
     recorded = [module for module in MODULE_ORDER if module in written or module in snapshot.records]
     kept, warnings = _left_to_follower(state_dir, snapshot, scope)
-    # A kube-proxy or Felix that has started since needs the same sysctls, and has found them set.
-    settings = () if scope.has_new_program() else _old_settings(state_dir, warnings)
+    settings, not_restored = _old_settings(state_dir, warnings), scope.left_rules()
+    # A new kube-proxy or Felix needs the same sysctls, and has found them set. One that has only restarted has already
+    # run with the old values.
+    if settings and (programs := scope.new_programs()):
+        settings = []
+        not_restored.append(f"{describe(programs)}, and may need the sysctls of the run, so these stay")
     return RollbackPlan(steps, _changed_records(snapshot, scope.changeable(recorded)),
-                        _option_records(snapshot, scope.changeable()), list(kept.values()), scope.left_rules(),
+                        _option_records(snapshot, scope.changeable()), list(kept.values()), not_restored,
                         [*warnings, *(scope.overridden() if any(steps) else ())], settings, scope.left_modules(),
                         scope.changeable(scope.with_rules), modules_with_rules(snapshot))
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from ...kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP, MARK_MASQ, POSTROUTING
 from ...netfilter.errors import NetfilterError
+from ...netfilter.model import Tables
 from ...netfilter.nftables.model import NftTable
 from ...reconcile.owner import SERVICE_MODULE
 from ...state_dir import StateDir
@@ -42,13 +43,15 @@ def modules_with_rules(snapshot: Snapshot) -> list[str] | None:
             if _is_in_iptables(snapshot, module) or _is_in_nftables(snapshot, parts, module)]
 
 
+def has_rules_of(module: str, family: str, tables: Tables) -> bool:
+    """Return whether one of a module's chains has a rule in these tables of iptables."""
+    return any(rules and name not in _OF_ANY_NODE for chains in OwnedState(family, [module]).chains(tables).values()
+               for name, rules in chains.items())
+
+
 def _is_in_iptables(snapshot: Snapshot, module: str) -> bool:
-    for family, saved in snapshot.families.items():
-        owned = OwnedState(family, [module])
-        if any(rules and name not in _OF_ANY_NODE for tables in saved.tables.values()
-               for chains in owned.chains(tables).values() for name, rules in chains.items()):
-            return True
-    return False
+    return any(has_rules_of(module, family, tables)
+               for family, saved in snapshot.families.items() for tables in saved.tables.values())
 
 
 def _is_in_nftables(snapshot: Snapshot, parts: Mapping[str, NftTable], module: str) -> bool:

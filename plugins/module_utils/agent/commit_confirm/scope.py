@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ...netfilter.kernel.programs import describe
+from ...netfilter.kernel.programs import OtherProgram, describe
 from ...node_state.from_kernel import KernelState
 from ...reconcile.owner import SERVICE_MODULE, Owner, OwnerKind, owner_of, running_owners
 from ...state_dir import StateDir
@@ -29,16 +29,18 @@ def programs_by_module() -> dict[str, list[str]]:
 class RollbackScope:
     """The modules that the rollback of one run concerns."""
 
-    def __init__(self, state_dir: StateDir, run: RunWrites, written: Sequence[str], takeover: bool) -> None:
+    def __init__(self, state_dir: StateDir, run: RunWrites, written: Sequence[str], takeover: bool,
+                 is_armed: bool = False) -> None:
         """``written``: the modules in the run's ``written.json``. ``takeover``: the option of the rollback."""
         node, self._run = _processes(), run
         #: The modules that have written anything, and those that have written rules.
         self.written, self.with_rules = written, run.with_rules(written)
         self.owners: dict[str, Owner] = {}
         for module in MODULE_ORDER:
-            # The takeover of the run covers its way back, but no process that has started since.
-            has_taken_over = module in run.takeovers and run.has_seen(
-                module, running_owners(node, module == SERVICE_MODULE))
+            # Nobody can give a timer an option, so the takeover of a run covers its guard. After the confirmation,
+            # a restart may mean that the program has been given the rules back.
+            has_taken_over = module in run.takeovers and (is_armed or run.has_seen(
+                module, running_owners(node, module == SERVICE_MODULE)))
             self.owners[module] = owner_of(module, node, state_dir, takeover or has_taken_over)
 
     def changeable(self, modules: Sequence[str] = MODULE_ORDER) -> list[str]:
@@ -54,11 +56,13 @@ class RollbackScope:
         programs = self._run.programs or {}
         return [module for module in self.changeable() if not programs.get(module) or module in self._run.takeovers]
 
-    def has_new_program(self) -> bool:
-        """Return whether kube-proxy or Felix is known to have started since the guard was armed."""
-        return self._run.programs is not None and any(
-            owner.is_program and not self._run.has_seen(module, owner.programs)
-            for module, owner in self.owners.items())
+    def new_programs(self) -> list[OtherProgram]:
+        """Return the processes of a kube-proxy or Felix that is known not to have run when the guard was armed."""
+        before = self._run.programs
+        if before is None:
+            return []
+        return list(dict.fromkeys(program for module, owner in self.owners.items()
+                                  if owner.is_program and not before.get(module) for program in owner.programs))
 
     def left_modules(self) -> list[str]:
         """Return the modules that have written rules which a running program owns."""

@@ -56,8 +56,8 @@ class RunWrites(NamedTuple):
         return [*kinds, SYSCTLS] if self.has_sysctls else kinds
 
     def has_seen(self, module: str, programs: Sequence[OtherProgram]) -> bool:
-        """Return whether all these processes already ran when the guard was armed."""
-        return {*identities(programs)} <= {*(self.programs or {}).get(module, ())}
+        """Return whether one of these processes ran when the guard was armed. Others can be probes of that one."""
+        return not {*identities(programs)}.isdisjoint((self.programs or {}).get(module, ()))
 
 
 def has_undo(kinds: Collection[str]) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import old_settings
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, kube_nat_chains
 from support.drivers.calico import MASQ, everything
 from support.fakes.programs import running
@@ -142,3 +143,85 @@ def test_the_takeover_of_a_run_covers_its_rollback_beside_the_same_process(nft_a
         result = agent.guard("rolled_back", "run-1", undo_confirmed=True, takeover=takeover)
     assert all_rules(agent.node)[0] == (old if is_restored else new)
     assert ("Restart it after the rollback" in str(result["warnings"])) == is_restored
+
+
+def on_the_console(agent):
+    return agent.ok("roll-back", "--run", "run-1")
+
+
+def second_process(program, agent, folder):
+    (folder / "second").mkdir()
+    return running(program, agent.node, folder / "second")
+
+
+@pytest.mark.sampled(every=13)
+@pytest.mark.parametrize("way", [by_expired_guard, by_failed_batch, on_the_console])
+@pytest.mark.parametrize("has_restarted", [True, False], ids=["restart", "probe"])
+@pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_the_guard_of_a_takeover_restores_beside_any_process(nft_agent, tmp_path, program, dataplane, has_restarted,
+                                                             way):
+    agent, (module, option, *states) = nft_agent, PROGRAMS[program]
+    old, new, _newest = ({**state, option: dataplane, "takeover": True} for state in states)
+    run(agent, module, **old, guard=None)
+    with ExitStack() as stack:
+        stack.enter_context(running(program, agent.node, tmp_path))
+        agent.armed()
+        agent.kill_timer()
+        run(agent, module, **new)
+        if has_restarted:
+            stack.close()
+        with second_process(program, agent, tmp_path):
+            assert "left to it" not in way(agent)
+    assert not run(agent, module, **old, guard=None, check=True)["changed"]
+
+
+@pytest.mark.slow
+def test_a_readiness_probe_does_not_end_the_takeover_of_a_confirmed_run(nft_agent, tmp_path):
+    agent = nft_agent
+    with running("calico-node", agent.node, tmp_path):
+        agent.armed()
+        run(agent, calico_masq, **MASQ, takeover=True)
+        with second_process("calico-node", agent, tmp_path):
+            assert by_rollback(agent) == "[]"
+    assert "cali" not in str(everything(agent.node))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_run_before", [True, False])
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_sysctls_are_restored_after_a_restart_and_named_beside_a_new_program(nft_agent, tmp_path, program,
+                                                                             has_run_before):
+    agent, setting = nft_agent, tmp_path / "90-nodenet.conf"
+    with ExitStack() as stack:
+        if has_run_before:
+            stack.enter_context(running(program, agent.node, tmp_path))
+        agent.armed()
+    with old_settings.saving(agent.state, "run-1") as save:
+        save(str(setting), "old")
+    setting.write_text("new")
+    with second_process(program, agent, tmp_path):
+        not_restored = by_failed_batch(agent)
+    assert setting.read_text() == ("old" if has_run_before else "new")
+    assert ("sysctls" in not_restored) != has_run_before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("place", "is_named"), [
+    ({"backend": "legacy"}, False), ({"backend": "nft"}, True), ({"mode": "nftables"}, True)])
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_a_removal_names_its_rules_if_the_program_may_write_elsewhere(nft_agent, tmp_path, program, place, is_named):
+    agent, (module, option, old, new, _newest) = nft_agent, PROGRAMS[program]
+    assert agent.node.module(module=module, **old, backend="legacy", **agent.options)["changed"]
+    if is_named:
+        # A module would refuse to write beside the other backend, or remove the rules there.
+        saved = {tool: agent.node.exec(f"{tool}-legacy-save") for tool in ("iptables", "ip6tables")}
+        agent.node.module(module=module, state="absent", state_dir=str(tmp_path / "other"))
+    write_as_program(agent, module, **new, **({option: "nftables"} if "mode" in place else place))
+    for tool, text in saved.items() if is_named else ():
+        (tmp_path / tool).write_text("".join(line for line in text.splitlines(True) if "--match-set" not in line))
+        agent.node.exec(f"{tool}-legacy-restore", str(tmp_path / tool))
+    with running(program, agent.node, tmp_path):
+        result = agent.node.module(module=module, state="absent", leave_to_owner=True, **agent.options)
+    assert result["left_to"]
+    assert ("has written those in the backend legacy" in str(result["warnings"])) == is_named
