@@ -308,8 +308,8 @@
   tests: tests/integration/write/reconcile/test_failure.py
   test: test_a_run_beside_kube_proxy_needs_takeover
   file: plugins/module_utils/reconcile/reconcile.py
-  old: "others = () if options.takeover else other_programs()"
-  new: "others = ()"
+  old: "owner = owner_of(other_programs, options.takeover)"
+  new: "owner = owner_of(other_programs, True)"
 - what: Check mode writes
   tests: tests/integration/write/kube_nat_chains/test_states.py
   test: test_the_diff_shows_only_changed_rules_and_names_their_service
@@ -422,14 +422,14 @@
   tests: tests/integration/change/guard/test_owners.py
   test: test_no_way_changes_the_rules_of_a_running_program
   file: plugins/module_utils/reconcile/owner.py
-  old: "if programs and not takeover:"
-  new: "if False:"
-- what: "Owners: the takeover of a run also covers a process that has started since"
+  old: "programs = () if takeover else find_programs()"
+  new: "programs = ()"
+- what: "Owners: the takeover of a confirmed run also covers a process that has started since"
   tests: tests/integration/change/guard/test_owners.py
   test: test_the_takeover_of_a_run_covers_its_rollback_beside_the_same_process
   file: plugins/module_utils/agent/commit_confirm/scope.py
-  old: "takeover or has_taken_over)"
-  new: "takeover or module in run.takeovers)"
+  old: "takeover or has_taken_over,"
+  new: "takeover or module in run.takeovers,"
 - what: "Journal: a later play writes after a stop"
   tests: tests/unit/plugin_utils/test_journal.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment

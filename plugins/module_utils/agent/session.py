@@ -20,7 +20,7 @@ from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.flow_cleanup import is_interrupted
-from ..reconcile.owner import Owner, owner_of
+from ..reconcile.owner import Owner, owner_of, processes_of
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions, RunOptions
@@ -173,7 +173,7 @@ class _Session:
         return result._replace(removes_all=self._task.exclusive and not result.left_to)
 
     def _owner(self) -> Owner:
-        return owner_of(self._module.name, self._context.node, self._state_dir, self._options.takeover)
+        return owner_of(processes_of(self._module.name, self._context.node), self._options.takeover, self._state_dir)
 
     def _left_by_removal(self) -> RunResult | None:
         """Return the result of a removal that only drops the last-applied configuration; None for any other run."""

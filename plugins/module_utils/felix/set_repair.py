@@ -8,11 +8,13 @@ A set does not tell who has created it. One that may belong to Felix stays as it
 
 from __future__ import annotations
 
-from ..netfilter.kernel.programs import FELIX_PROGRAMS
+from functools import partial
+
 from ..netfilter.kernel.set_revisions import unportable_revision
 from ..node_state.from_kernel import KernelState
 from ..node_state.state import NodeState
 from ..reconcile.iptables.change import FamilyState
+from ..reconcile.owner import Owner, ProgramSearch, owner_of, running_owners
 from ..reconcile.set_repair import SetOrigin
 from . import names
 from .detect.rules_on_node import in_nftables
@@ -30,7 +32,7 @@ def sets_to_repair(options: CalicoOptions, node: NodeState, with_repairs: bool, 
                  if desired.name in state.sets and (revision := unportable_revision(desired.name))}
     if not revisions:
         return {}
-    may_repair, advice = _decision(options, bool(node.programs(FELIX_PROGRAMS)),
+    may_repair, advice = _decision(options, owner_of(_felix_on(node), options.takeover),
                                    state.current.dump.has_chain(names.FELIX_CHAINS))
     if may_repair and not with_repairs:
         may_repair, advice = False, "The next run that writes the set replaces it. Do that before Felix starts"
@@ -42,12 +44,17 @@ def sets_to_repair(options: CalicoOptions, node: NodeState, with_repairs: bool, 
 
 def set_origin(node: NodeState, _family: str) -> SetOrigin:
     """Return who has created the sets in the table of nftables. A Felix that cannot list them writes no chains."""
-    return SetOrigin("Felix", bool(node.programs(FELIX_PROGRAMS)), not in_nftables(node).of_felix)
+    return SetOrigin("Felix", _felix_on(node), not in_nftables(node).of_felix)
 
 
-def _decision(options: CalicoOptions, is_felix_running: bool, has_felix_chains: bool) -> tuple[bool, str]:
+def _felix_on(node: NodeState) -> ProgramSearch:
+    return partial(running_owners, node, has_services=False)
+
+
+def _decision(options: CalicoOptions, owner: Owner, has_felix_chains: bool) -> tuple[bool, str]:
     """Return whether sets may be replaced, and what to tell the user; empty if nothing is wrong."""
-    if is_felix_running:
+    # A running Felix may have created the set, whoever owns the rules.
+    if owner.programs:
         # A Felix that cannot list its sets writes no chains.
         return False, "" if has_felix_chains else "If Felix keeps restarting, stop it and run this task again"
     if options.takeover or not has_felix_chains:

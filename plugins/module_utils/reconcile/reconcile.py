@@ -27,7 +27,7 @@ from .flow_cleanup import (
     reported_selectors,
     start_cleanup,
 )
-from .owner import PROXY_CHOICE
+from .owner import PROXY_CHOICE, ProgramSearch, owner_of
 from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
@@ -35,7 +35,7 @@ STALE_FLOWS = Code("stale-flows", DRIFT, "flows use removed endpoints, or a rele
                    "Run metal.nodenet.apply, which deletes the flows")
 
 
-def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
+def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
               before_write: Callable[[], None], after_write: Callable[[RunResult], None],
               dead_flows: Sequence[FlowSelector] = ()) -> RunResult:
     """Carry out a plan, except in check mode.
@@ -76,9 +76,9 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         return with_traffic(result, own_traffic(plan, context), context) if context.with_traffic else result
 
     writes = changed and not options.check_mode
-    others = () if options.takeover else other_programs()
-    if others:
-        warning = about_others(others)
+    owner = owner_of(other_programs, options.takeover)
+    if owner.is_program:
+        warning = about_others(owner.programs)
         if writes:
             raise NetfilterError(warning.evidence)
         context.warnings.append(warning)

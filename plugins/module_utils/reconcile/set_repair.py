@@ -23,6 +23,7 @@ from ..netfilter.nftables.model import NFT_FAMILIES
 from ..netfilter.nftables.plan import TablePlan
 from ..node_state.from_kernel import KernelState
 from .context import RunContext
+from .owner import ProgramSearch, owner_of
 
 #: Stands for all anonymous maps of a table. The kernel chooses their names.
 _IN_RULES = "maps in rules"
@@ -35,7 +36,7 @@ class SetOrigin(NamedTuple):
 
     #: The program whose table it is, such as ``kube-proxy``.
     program: str
-    is_running: bool
+    find_processes: ProgramSearch
     #: The collection has written the table.
     is_ours: bool
 
@@ -109,9 +110,10 @@ def _remaining(node: KernelState, family: str, table: str, plan: TablePlan,
 
 def _decision(origin: SetOrigin, takeover: bool, with_repairs: bool) -> tuple[bool, str]:
     """Return whether the sets are repaired, and what to tell the user; empty if nothing is known to be wrong."""
-    if not origin.is_ours and (origin.is_running or not with_repairs):
+    owner = owner_of(origin.find_processes, takeover)
+    if not origin.is_ours and (owner.programs or not with_repairs):
         return False, ""
-    if origin.is_running and not takeover:
+    if owner.is_program:
         return False, f"If {origin.program} writes no rules, run this task with takeover: true to repair them"
     if not origin.is_ours and not takeover:
         return False, f"Unless {origin.program} has created them, set takeover: true to repair them before it starts"

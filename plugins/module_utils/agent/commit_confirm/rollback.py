@@ -156,7 +156,8 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
     written = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    scope = RollbackScope(state_dir, writes.read(state_dir, armed.run_id, armed.since), written, takeover, is_armed=True)
+    run = writes.read(state_dir, armed.run_id, armed.since)
+    scope = RollbackScope(state_dir, run, written, takeover, is_armed=True)
     steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope.followed()), lock_timeout,
                    scope.lost_by_reboot() if rebooted else ())
     # A run can replace a record without a write.

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from ...netfilter.kernel.programs import OtherProgram, describe
 from ...node_state.from_kernel import KernelState
-from ...reconcile.owner import SERVICE_MODULE, Owner, OwnerKind, owner_of, running_owners
+from ...reconcile.owner import Owner, OwnerKind, owner_of, processes_of
 from ...state_dir import StateDir
 from ..last_applied import MODULE_ORDER
 from .writes import RunWrites, identities
@@ -23,7 +23,7 @@ def _processes() -> KernelState:
 def programs_by_module() -> dict[str, list[str]]:
     """Return the value of ``RunWrites.programs`` for a guard that is armed now."""
     node = _processes()
-    return {module: identities(running_owners(node, module == SERVICE_MODULE)) for module in MODULE_ORDER}
+    return {module: identities(processes_of(module, node)()) for module in MODULE_ORDER}
 
 
 class RollbackScope:
@@ -37,11 +37,11 @@ class RollbackScope:
         self.written, self.with_rules = written, run.with_rules(written)
         self.owners: dict[str, Owner] = {}
         for module in MODULE_ORDER:
+            find_programs = processes_of(module, node)
             # Nobody can give a timer an option, so the takeover of a run covers its guard. After the confirmation,
             # a restart may mean that the program has been given the rules back.
-            has_taken_over = module in run.takeovers and (is_armed or run.has_seen(
-                module, running_owners(node, module == SERVICE_MODULE)))
-            self.owners[module] = owner_of(module, node, state_dir, takeover or has_taken_over)
+            has_taken_over = module in run.takeovers and (is_armed or run.has_seen(module, find_programs()))
+            self.owners[module] = owner_of(find_programs, takeover or has_taken_over, state_dir)
 
     def changeable(self, modules: Sequence[str] = MODULE_ORDER) -> list[str]:
         """Return those of some modules whose rules no running program owns."""

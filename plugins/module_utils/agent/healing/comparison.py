@@ -15,6 +15,7 @@ from ...kube_proxy.nftables.names import TABLE
 from ...messages import first_names
 from ...netfilter.errors import NetfilterError
 from ...netfilter.nftables.model import NftTable
+from ...reconcile.owner import owner_of
 from ...state_dir import StateDir
 from ...trace.compare.frontends import node_port_addresses
 from ...trace.evaluate.rule_set import RuleSet
@@ -49,7 +50,7 @@ def _find_damage(state_dir: StateDir, configuration: Configuration, has_other_ad
                  log: Log) -> Iterator[str]:
     context, build = prepare_run(state_dir, configuration, followed_objects(state_dir, [configuration], log))
     dataplane = build()
-    if not context.options.takeover and dataplane.other_programs():
+    if owner_of(dataplane.other_programs, context.options.takeover).is_program:
         return
     may_be_newer = has_unsaved_objects(configuration)
     follows_addresses = not may_be_newer and (has_other_addresses or _has_address_options_of(configuration))

@@ -10,6 +10,7 @@ from typing import Any
 
 from ...felix.effects.records import MISPLACED
 from ...netfilter.errors import NetfilterError
+from ...reconcile.owner import owner_of
 from ...state_dir import StateDir
 from ..last_applied import Configuration
 from .judged_places import forget_places
@@ -39,7 +40,7 @@ def _reasons(state_dir: StateDir, configuration: Configuration, followed: dict[s
     context, build = prepare_run(state_dir, configuration, followed)
     dataplane = build()
     plan = dataplane.plan(context)
-    is_ours = context.options.takeover or not dataplane.other_programs()
+    is_ours = not owner_of(dataplane.other_programs, context.options.takeover).is_program
     reasons = list(dict.fromkeys(context.node.facts.get(MISPLACED, ()))) if is_ours and plan else []
     if not reasons:
         recorder.record(configuration.module, plan, is_written=False)

@@ -12,8 +12,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from functools import cache, partial
 
 from ...netfilter.kernel.programs import FELIX_PROGRAMS, running_programs
+from ...reconcile.owner import owner_of
 from ...runtime_files import read_runtime_file, write_runtime_file
 from ...state_dir import StateDir
 from ..last_applied import Configuration
@@ -32,7 +34,10 @@ def misplaced_modules(state_dir: StateDir, configurations: Sequence[Configuratio
     """
     started, pause_ends = time.monotonic(), read_runtime_file(_PAUSE).get("pause_ends")
     suspects = _suspects(configurations, check, watches_chains and started >= (pause_ends or 0))
-    if not suspects or running_programs(FELIX_PROGRAMS):
+    find_felix = cache(partial(running_programs, FELIX_PROGRAMS))
+    suspects = [suspect for suspect in suspects
+                if not owner_of(find_felix, bool((suspect.params or {}).get("takeover"))).is_program]
+    if not suspects:
         return []
     from .place_plans import find_misplaced
 

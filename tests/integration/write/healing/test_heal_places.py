@@ -113,6 +113,16 @@ def test_no_jump_moves_while_felix_runs_or_a_guard_is_armed(start, tmp_path):
 
 
 @pytest.mark.slow
+def test_a_stored_takeover_moves_the_jump_beside_felix(start, tmp_path):
+    site, agent = start("kube-router", "nft")
+    site.node.module(module=service_loop_block, backend="nft", cidrs=["10.96.0.0/12"], takeover=True, **agent.options)
+    site.cni.start()
+    with running("calico-node", site.node, tmp_path):
+        assert "service_loop_block: misplaced: " in agent.ok("heal")
+    assert not source_of(site, BLOCKED)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["legacy", "nft"])
 def test_the_follower_restores_the_place(start, backend):
     site, agent = start("kube-router", backend)
