@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ...netfilter.kernel.programs import describe
+from ...netfilter.kernel.programs import OtherProgram, describe
 from ...node_state.from_kernel import KernelState
-from ...reconcile.owner import SERVICE_MODULE, Owner, OwnerKind, owner_of, running_owners
+from ...reconcile.owner import Owner, OwnerKind, owner_of, processes_of
 from ...state_dir import StateDir
 from ..last_applied import MODULE_ORDER
 from .writes import RunWrites, identities
@@ -23,23 +23,25 @@ def _processes() -> KernelState:
 def programs_by_module() -> dict[str, list[str]]:
     """Return the value of ``RunWrites.programs`` for a guard that is armed now."""
     node = _processes()
-    return {module: identities(running_owners(node, module == SERVICE_MODULE)) for module in MODULE_ORDER}
+    return {module: identities(processes_of(module, node)()) for module in MODULE_ORDER}
 
 
 class RollbackScope:
     """The modules that the rollback of one run concerns."""
 
-    def __init__(self, state_dir: StateDir, run: RunWrites, written: Sequence[str], takeover: bool) -> None:
+    def __init__(self, state_dir: StateDir, run: RunWrites, written: Sequence[str], takeover: bool,
+                 is_armed: bool = False) -> None:
         """``written``: the modules in the run's ``written.json``. ``takeover``: the option of the rollback."""
         node, self._run = _processes(), run
         #: The modules that have written anything, and those that have written rules.
         self.written, self.with_rules = written, run.with_rules(written)
         self.owners: dict[str, Owner] = {}
         for module in MODULE_ORDER:
-            # The takeover of the run covers its way back, but no process that has started since.
-            has_taken_over = module in run.takeovers and run.has_seen(
-                module, running_owners(node, module == SERVICE_MODULE))
-            self.owners[module] = owner_of(module, node, state_dir, takeover or has_taken_over)
+            find_programs = processes_of(module, node)
+            # Nobody can give a timer an option, so the takeover of a run covers its guard. After the confirmation,
+            # a restart may mean that the program has been given the rules back.
+            has_taken_over = module in run.takeovers and (is_armed or run.has_seen(module, find_programs()))
+            self.owners[module] = owner_of(find_programs, takeover or has_taken_over, state_dir)
 
     def changeable(self, modules: Sequence[str] = MODULE_ORDER) -> list[str]:
         """Return those of some modules whose rules no running program owns."""
@@ -54,11 +56,17 @@ class RollbackScope:
         programs = self._run.programs or {}
         return [module for module in self.changeable() if not programs.get(module) or module in self._run.takeovers]
 
-    def has_new_program(self) -> bool:
-        """Return whether kube-proxy or Felix is known to have started since the guard was armed."""
-        return self._run.programs is not None and any(
-            owner.is_program and not self._run.has_seen(module, owner.programs)
-            for module, owner in self.owners.items())
+    def new_programs(self) -> list[OtherProgram]:
+        """Return the processes of a kube-proxy or Felix that is known not to have run when the guard was armed."""
+        before = self._run.programs
+        if before is None:
+            return []
+        return list(dict.fromkeys(program for module, owner in self.owners.items()
+                                  if owner.is_program and not before.get(module) for program in owner.programs))
+
+    def left_modules(self) -> list[str]:
+        """Return the modules that have written rules which a running program owns."""
+        return [module for module in self.with_rules if self.owners[module].is_program]
 
     def left_rules(self) -> list[str]:
         """Return a sentence without its full stop for each program that keeps the rules of modules of the run."""

@@ -16,6 +16,7 @@ from ...netfilter.kernel.process_tree import read_process
 from ...netfilter.kernel.programs import OtherProgram
 from ...state_dir import GUARD, StateDir
 from ...stored.format import StateError
+from ..last_applied import MODULE_ORDER
 from . import guard
 
 WRITES = (GUARD, "writes.json")
@@ -43,14 +44,20 @@ class RunWrites(NamedTuple):
         """Return those of the modules in ``written.json`` that have changed rules, or may have."""
         return [module for module in modules if self.modules.get(module, RULES) == RULES]
 
+    def changed_modules(self) -> list[str]:
+        """Return the modules whose rules or options a confirmed run has changed; all if it has no record."""
+        if not self.modules:
+            return list(MODULE_ORDER)
+        return [module for module, kind in self.modules.items() if kind != OBJECTS]
+
     def kinds(self) -> list[str]:
         """Return what the run has written, the most important first; nothing if that is unknown."""
         kinds = [kind for kind in reversed(_ORDER) if kind in self.modules.values()]
         return [*kinds, SYSCTLS] if self.has_sysctls else kinds
 
     def has_seen(self, module: str, programs: Sequence[OtherProgram]) -> bool:
-        """Return whether all these processes already ran when the guard was armed."""
-        return {*identities(programs)} <= {*(self.programs or {}).get(module, ())}
+        """Return whether one of these processes ran when the guard was armed. Others can be probes of that one."""
+        return not {*identities(programs)}.isdisjoint((self.programs or {}).get(module, ()))
 
 
 def has_undo(kinds: Collection[str]) -> bool:
