@@ -17,6 +17,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.stati
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import save_running_result
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import (
+    LAST_PER_NODE,
+    NEWEST,
+    Choice,
+    FleetRuns,
+    LaterChangesError,
+    SelectionError,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
@@ -34,7 +42,7 @@ class ActionModule(Step):
         value, hostvars = self.variables.get, self.variables.raw["hostvars"]
         hosts, read = set(value("ansible_play_hosts_all")), value("ansible_play_hosts")
         left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
-        fleet = runs.FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
+        fleet = FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
                                arguments["reading_began"])
         selected, folder = arguments["run"], arguments["dir"]
         reason = f"nodenet_rollback_run is {NO_RUN}" if selected == NO_RUN else ""
@@ -44,18 +52,18 @@ class ActionModule(Step):
             return _chosen(fleet.keep_all(), [f"There is nothing to roll back, because {reason}."])
         return self._select(fleet, selected, folder, hosts, left_out)
 
-    def _select(self, fleet: runs.FleetRuns, given: str, folder: str, hosts: set[str],
+    def _select(self, fleet: FleetRuns, given: str, folder: str, hosts: set[str],
                 left_out: set[str]) -> dict[str, Any]:
         selected, read = given, self.variables.get("ansible_play_hosts")
-        is_default, notes = selected == runs.NEWEST, []
+        is_default, notes = selected == NEWEST, []
         try:
             if is_default:
                 selected = fleet.newest(hosts - set(read), runs.last_run_on(folder, left_out) if left_out else "")
                 notes.append(f"The newest run{' within --limit' if left_out else ''} is {fleet.describe(selected)}.")
-            if given in (runs.NEWEST, runs.LAST_PER_NODE):
+            if given in (NEWEST, LAST_PER_NODE):
                 fleet.check_later_changes(selected)
             choices = fleet.choose(selected)
-        except runs.SelectionError as error:
+        except SelectionError as error:
             failures = _failure_after(fleet, error.run_id or selected, folder, hosts | left_out) if is_default else []
             notes = [*failures, f"{error} No node was changed.", *_advice(fleet, selected, error)]
             enter(Noted(notes))
@@ -72,7 +80,7 @@ class ActionModule(Step):
         return _chosen(choices, [*notes, *fleet.passed_over(choices)])
 
 
-def _chosen(choices: Mapping[str, runs.Choice], notes: Sequence[str]) -> dict[str, Any]:
+def _chosen(choices: Mapping[str, Choice], notes: Sequence[str]) -> dict[str, Any]:
     enter(Noted(notes))
     undone = [host for host, choice in choices.items() if choice.undo]
     for host in undone:
@@ -88,7 +96,7 @@ def _is_own_last_run(run_id: str, folder: str, hosts: set[str]) -> bool:
     return False
 
 
-def _failure_after(fleet: runs.FleetRuns, run_id: str, folder: str, hosts: set[str]) -> list[str]:
+def _failure_after(fleet: FleetRuns, run_id: str, folder: str, hosts: set[str]) -> list[str]:
     """Return a line about the last failed attempt on these hosts if it came after a run; otherwise no line."""
     attempts = {host: attempt for host, attempt in runs.failed_attempts(folder).items() if host in hosts}
     if not attempts:
@@ -99,13 +107,13 @@ def _failure_after(fleet: runs.FleetRuns, run_id: str, folder: str, hosts: set[s
     return [last.describe([host for host, attempt in attempts.items() if attempt == last])]
 
 
-def _advice(fleet: runs.FleetRuns, selected: str, error: runs.SelectionError) -> list[str]:
+def _advice(fleet: FleetRuns, selected: str, error: SelectionError) -> list[str]:
     """Return the commands with which the user can go on, after the later changes that they undo."""
-    if isinstance(error, runs.LaterChangesError):
-        commands = [rollback_command(run_id, hosts if selected == runs.LAST_PER_NODE else ())
+    if isinstance(error, LaterChangesError):
+        commands = [rollback_command(run_id, hosts if selected == LAST_PER_NODE else ())
                     for run_id, hosts in error.hosts_by_run.items()]
         return [*fleet.describe_later_changes(selected), "To undo them all:", *(f"  {command}" for command in commands)]
     if not error.run_id:
         return []
-    target = "the last change of each node" if error.run_id == runs.LAST_PER_NODE else "that run"
+    target = "the last change of each node" if error.run_id == LAST_PER_NODE else "that run"
     return [*fleet.describe_later_changes(error.run_id), f"To undo {target}:", f"  {rollback_command(error.run_id)}"]

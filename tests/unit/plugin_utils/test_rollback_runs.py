@@ -10,12 +10,14 @@ import time
 import pytest
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import (
     LAST_PER_NODE,
-    FailedAttempt,
     FleetRuns,
     LaterChangesError,
     SelectionError,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
+    FailedAttempt,
     failed_attempts,
     noting_failure,
 )

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Names the guarded runs, and selects the one that the playbook rollback undoes.
+"""Names the guarded runs, and notes the last one on the controller.
 
 The nodes know only the runs that have armed a guard. The controller notes the other failures as *failed attempts*, so
 that a rollback which answers one of them does not undo the good run before it.
@@ -13,19 +13,15 @@ import json
 import os
 import secrets
 import time
-from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from datetime import datetime, timezone
-from statistics import median_low
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 
-from ....module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BACK, format_time
-from ....module_utils.agent.commit_confirm.history import ARMED
-from ....module_utils.agent.commit_confirm.writes import OBJECTS, SYSCTLS, has_undo
+from ....module_utils.agent.commit_confirm.guard import format_time
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import FAILED_ATTEMPTS, LAST_RUN
 from ...common.files import write_private
@@ -36,41 +32,9 @@ from ..journal.entries import all_entries
 from ..journal.records import RunNamed
 from .saved.files import folder_lock
 
-#: The values of ``nodenet_rollback_run`` that are not the id of a run.
-NEWEST = "newest"
-LAST_PER_NODE = "last_per_node"
-
 _ID_TIME = "%Y%m%dT%H%M%SZ"
 _LAST_RUN_FILE = "last-run.json"
 _ATTEMPTS_FILE = "failed-attempts.json"
-_LISTED_RUNS = 5
-
-Run = Mapping[str, Any]
-
-
-class SelectionError(Exception):
-    """No node may be rolled back. ``run_id``: a run that the user can name to go on."""
-
-    def __init__(self, message: str, run_id: str = "") -> None:
-        super().__init__(message)
-        self.run_id = run_id
-
-
-class LaterChangesError(SelectionError):
-    """The rollback would undo more than its runs. ``hosts_by_run``: the runs that the user can name to go on."""
-
-    def __init__(self, message: str, hosts_by_run: Mapping[str, Sequence[str]]) -> None:
-        super().__init__(message)
-        self.hosts_by_run = hosts_by_run
-
-
-class Choice(NamedTuple):
-    """What the rollback does on one node."""
-
-    undo: bool
-    #: Empty if the node does not know the name of its last run.
-    run_id: str
-    details: str
 
 
 class FailedAttempt(NamedTuple):
@@ -147,7 +111,7 @@ def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]])
     finally:
         if (result.get("failed") or result.get("refusal")) and not variables.raw.get("ansible_check_mode"):
             # A rollback must undo the batches that a guarded run has confirmed, so the attempt begins with that run.
-            began = max(map(_time_in, runs_of_role()), default=time.time())
+            began = max(map(time_in, runs_of_role()), default=time.time())
             note_attempt(attempts_directory(variables, may_create_default=False),
                          [str(variables.raw["inventory_hostname"])], FailedAttempt("role", began))
 
@@ -218,186 +182,7 @@ def failed_attempts(folder: str) -> dict[str, FailedAttempt]:
         raise StateError(f"{path} is damaged: {error!r}. Remove it, or name the run in nodenet_rollback_run") from None
 
 
-class FleetRuns:
-    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host.
-
-    ``reading_began``: the time of the controller before it read the first node. The default is now.
-    """
-
-    def __init__(self, gathered: Mapping[str, Mapping[str, Any]], reading_began: float | None = None) -> None:
-        self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
-        self._later_changes = {host: result["since_last_run"]["changes"] for host, result in gathered.items()}
-        now, times = time.time(), defaultdict(list)
-        for host, runs in self._runs.items():
-            for run in runs:
-                # A node whose clock is wrong still knows how long ago a run was.
-                times[run["run_id"]].append(now - (gathered[host]["clock"] - run["since"]))
-        times.pop("", None)
-        #: By run id: the time of the controller if the id has it, and that of the nodes.
-        self._times = {run_id: (_time_in(run_id) or median_low(seen), median_low(seen))
-                       for run_id, seen in times.items()}
-        #: By run id: the earliest and the latest time of this controller at which its first guard can have been armed.
-        self._first_guard = {run_id: (min(seen) - (now - (reading_began or now)), min(seen))
-                             for run_id, seen in times.items()}
-
-    def describe(self, run_id: str) -> str:
-        """Return the name and the time of a run."""
-        return f"run {run_id} of {format_time(self._times[run_id][0])}" if run_id else "a run of an earlier release"
-
-    def newest(self, unread: Collection[str] = (), elsewhere: str = "") -> str:
-        """Return the id of the newest run, also if it is rolled back. Raises ``SelectionError`` if that is unknown.
-
-        ``unread``: hosts that could not be read. ``elsewhere``: a run on a host that ``--limit`` leaves out.
-        """
-        newest = self._newest_known()
-        known = f" The newest run on the other nodes is {self.describe(newest)}." if newest else ""
-        if unread:
-            raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
-                                 newest)
-        if not newest and any(self._runs.values()):
-            raise SelectionError("The nodes do not know the name of their last run.", LAST_PER_NODE)
-        if not newest:
-            raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node.")
-        if elsewhere not in self._times and _time_in(elsewhere) >= int(self._times[newest][0]):
-            raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
-        return newest
-
-    def _newest_known(self) -> str:
-        # The order on a node is certain. Times decide only between runs that no node has seen both of.
-        # A run that has only stored newer objects does not hide the last change.
-        by_host = [[run["run_id"] for run in runs if _kept_writes(run) != [OBJECTS]] for runs in self._runs.values()]
-        candidates = self._times.keys() & {run_id for ids in by_host for run_id in ids} or self._times.keys()
-        followed = {run_id for ids in by_host for run_id in ids if run_id != ids[-1]}
-        return max(candidates - followed or candidates, key=self._times.__getitem__, default="")
-
-    def is_before(self, run_id: str, attempt: FailedAttempt, own_run_id: str = "") -> bool:
-        """Return whether a run began before a failed attempt. ``own_run_id``: the last run of this controller."""
-        if run_id not in self._times:
-            return False
-        # An id has whole seconds. That of the attempt itself is not before it.
-        by_id = _time_in(run_id) < int(attempt.time)
-        if run_id == own_run_id:
-            return by_id
-        # The clock of another controller can be wrong, so its id decides only what the nodes leave open.
-        earliest, latest = self._first_guard[run_id]
-        return latest < attempt.time or (earliest < attempt.time and by_id)
-
-    def choose(self, selected: str) -> dict[str, Choice]:
-        """Return what to do on each node to undo a run, or ``LAST_PER_NODE``. Raises ``SelectionError``."""
-        if selected != LAST_PER_NODE and selected not in self._times:
-            recent = sorted(self._times, key=self._times.__getitem__, reverse=True)[:_LISTED_RUNS]
-            raise SelectionError(f"nodenet_rollback_run: no node that was read has the run {selected!r}. Use one of "
-                                 f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}.")
-        choices, blocked = {}, defaultdict(list)
-        for host, runs in self._runs.items():
-            current = self._current(host)
-            run = current if selected == LAST_PER_NODE else next(
-                (run for run in reversed(runs) if run["run_id"] == selected), None)
-            if run is None:
-                choices[host] = Choice(False, "", self._describe_kept(runs))
-            elif run["outcome"] == ROLLED_BACK:
-                choices[host] = Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
-            elif _kept_writes(run):
-                choices[host] = Choice(False, "", self._describe_kept_writes(run))
-            elif run is current:
-                choices[host] = Choice(True, run["run_id"], self._describe_undone(host, run))
-            elif current and run["has_snapshot"]:
-                blocked[f"the guard of run {current['run_id']} is armed; roll that run back first"].append(host)
-            else:
-                blocked["the state before it is gone, because a node stores only that of its last change"].append(host)
-        if blocked:
-            reasons = " ".join(f"On {compact_hosts(hosts)}, {reason}." for reason, hosts in blocked.items())
-            raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
-                                 "nodes, leave these out with --limit.")
-        return choices
-
-    def has(self, run_id: str) -> bool:
-        """Return whether a node knows a run."""
-        return run_id in self._times
-
-    def last_change(self) -> str:
-        """Return the id of the newest run that some node can still undo; empty if there is none."""
-        undoable = [run["run_id"] for run in map(self._current, self._runs)
-                    if run and run["run_id"] and run["outcome"] != ROLLED_BACK]
-        return max(undoable, key=self._times.__getitem__, default="")
-
-    def passed_over(self, choices: Mapping[str, Choice]) -> list[str]:
-        """Return a line about the newest run without an undo that has followed a run which these choices undo."""
-        undone = [self._times[choice.run_id] for choice in choices.values() if choice.undo and choice.run_id]
-        later = [run for runs in self._runs.values() for run in runs
-                 if _kept_writes(run) and undone and self._times[run["run_id"]] > max(undone)]
-        later.sort(key=lambda run: self._times[run["run_id"]])
-        return [f"The later {self._describe_kept_writes(run)}." for run in later[-1:]]
-
-    def _describe_kept_writes(self, run: Run) -> str:
-        what = "set sysctls, which a rollback keeps" if SYSCTLS in run["wrote"] else "stored newer objects"
-        return f"{self.describe(run['run_id'])} has only {what}"
-
-    def keep_all(self) -> dict[str, Choice]:
-        """Return the choices that change no node."""
-        return {host: Choice(False, "", self._describe_kept(runs)) for host, runs in self._runs.items()}
-
-    def check_later_changes(self, selected: str) -> None:
-        """Raise ``LaterChangesError`` if a run that the user has not named cannot be undone alone."""
-        undone = {host: choice.run_id for host, choice in self.choose(selected).items() if choice.undo}
-        # A run without a name cannot be named. ``newest`` has refused it, and has told its later changes.
-        if not any(run_id and self._later(host, self._current(host), in_rollback=True)
-                   for host, run_id in undone.items()):
-            return
-        hosts_by_run = defaultdict(list)
-        for host, run_id in undone.items():
-            hosts_by_run[run_id or LAST_PER_NODE].append(host)
-        subject = "the last run of each node" if selected == LAST_PER_NODE else self.describe(selected)
-        raise LaterChangesError(f"The nodes cannot undo only {subject}.", hosts_by_run)
-
-    def describe_later_changes(self, selected: str) -> list[str]:
-        """Return lines that name the later changes which the rollback of a run, or ``LAST_PER_NODE``, also undoes."""
-        hosts_by_module, last_times = defaultdict(list), defaultdict(list)
-        for host in self._runs:
-            run = self._current(host)
-            if run is not None and selected in (LAST_PER_NODE, run["run_id"]):
-                for change in self._later(host, run, in_rollback=True):
-                    hosts_by_module[change["module"]].append(host)
-                    last_times[change["module"]].append(change["at"])
-        if not hosts_by_module:
-            return []
-        return ["A role or a task without a guard has made later changes, which the rollback would undo, too:",
-                *(f"  {module} on {compact_hosts(hosts)}, last at {format_time(max(last_times[module]))}"
-                  for module, hosts in hosts_by_module.items())]
-
-    def _current(self, host: str) -> Run | None:
-        """Return the run whose snapshot a rollback of the host restores."""
-        return next((run for run in reversed(self._runs[host]) if run["has_snapshot"]), None)
-
-    def _later(self, host: str, run: Run | None, in_rollback: bool) -> list[Mapping[str, Any]]:
-        """Return the changes after a host's current run that its rollback undoes, or those that it keeps."""
-        # While a guard is armed, only its own run can write.
-        if run is None or run["outcome"] != CONFIRMATION:
-            return []
-        return [change for change in self._later_changes[host] if change["in_rollback"] == in_rollback]
-
-    def _describe_undone(self, host: str, run: Run) -> str:
-        text = self.describe(run["run_id"])
-        if undone := self._later(host, run, in_rollback=True):
-            text += f", and the later changes of {', '.join(change['module'] for change in undone)}"
-        if kept := self._later(host, run, in_rollback=False):
-            text += f", but not the later changes of {', '.join(change['module'] for change in kept)}"
-        return text
-
-    def _describe_kept(self, runs: list[Run]) -> str:
-        kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK and not _kept_writes(run)), None)
-        if kept is None:
-            return "has no run to undo"
-        return f"{'is guarded by' if kept['outcome'] == ARMED else 'keeps'} {self.describe(kept['run_id'])}"
-
-
-def _kept_writes(run: Run) -> list[str]:
-    """Return what a confirmed run has written, if none of that can be undone. Otherwise return nothing."""
-    wrote = run.get("wrote") or []
-    return list(wrote) if run["outcome"] == CONFIRMATION and not (run["has_snapshot"] or has_undo(wrote)) else []
-
-
-def _time_in(run_id: str) -> float:
+def time_in(run_id: str) -> float:
     """Return the time in an id of ``new_run_id``; 0 for another id."""
     try:
         return datetime.strptime(run_id.partition("-")[0], _ID_TIME).replace(tzinfo=timezone.utc).timestamp()

@@ -19,7 +19,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import agent_check, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import FleetRuns
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns
 from support.harness.agent import Agent
 from support.harness.node import node
 
