@@ -67,7 +67,8 @@ class ActionModule(Step):
         return modules.with_ansible_fields(failure or self._decide(modules, window, arguments))
 
     def _decide(self, modules: NodeModules, window: Window, arguments: dict[str, Any]) -> dict[str, Any]:
-        if window.plan and (failure := system_failure(modules, window)):
+        # The result needs the list of the changes. Without a plan, the task of a step reports its failure.
+        if (failure := system_failure(modules, window)) and window.plan:
             return failure
         installed = {} if self._task.check_mode else install_packages(modules)
         if installed.get("failed"):

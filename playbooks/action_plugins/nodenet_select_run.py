@@ -5,14 +5,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import enter
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Noted, StepSent, Stopped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import (
+    Noted,
+    RunsRead,
+    StepSent,
+    Stopped,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.statistics import NO_RUN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import rollback_command
@@ -20,11 +25,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import (
     LAST_PER_NODE,
     NEWEST,
+    RESTORE_VARIABLES,
+    BlockedUndoError,
     Choice,
     FleetRuns,
     LaterChangesError,
     SelectionError,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
@@ -44,6 +52,8 @@ class ActionModule(Step):
         left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
         fleet = FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
                                arguments["reading_began"])
+        for host in read:
+            enter(RunsRead(fleet.undoable(host)), host)
         selected, folder = arguments["run"], arguments["dir"]
         reason = f"nodenet_rollback_run is {NO_RUN}" if selected == NO_RUN else ""
         if not fleet.has(selected) and hosts <= set(read) and _is_own_last_run(selected, folder, hosts):
@@ -113,7 +123,18 @@ def _advice(fleet: FleetRuns, selected: str, error: SelectionError) -> list[str]
         commands = [rollback_command(run_id, hosts if selected == LAST_PER_NODE else ())
                     for run_id, hosts in error.hosts_by_run.items()]
         return [*fleet.describe_later_changes(selected), "To undo them all:", *(f"  {command}" for command in commands)]
+    if isinstance(error, BlockedUndoError):
+        return list(_ways_past(selected, error))
     if not error.run_id:
         return []
     target = "the last change of each node" if error.run_id == LAST_PER_NODE else "that run"
     return [*fleet.describe_later_changes(error.run_id), f"To undo {target}:", f"  {rollback_command(error.run_id)}"]
+
+
+def _ways_past(selected: str, error: BlockedUndoError) -> Iterator[str]:
+    for run_id, hosts in error.guarded.items():
+        yield from (f"Roll back run {run_id} first, then repeat this command:", f"  {rollback_command(run_id, hosts)}")
+    if error.replaced:
+        yield f"To take the change back, {RESTORE_VARIABLES}."
+    if error.able:
+        yield from (f"To undo it only on {compact_hosts(error.able)}:", f"  {rollback_command(selected, error.able)}")

@@ -12,6 +12,7 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import (
     LAST_PER_NODE,
+    BlockedUndoError,
     FleetRuns,
     LaterChangesError,
     SelectionError,
@@ -74,11 +75,26 @@ def test_a_variable_selects_another_run_or_the_last_of_each_node():
 
 
 @pytest.mark.parametrize(("node1", "reason"), [
-    ([entry(FIRST, has_snapshot=False), entry(SECOND, "rolled_back")], "On node1, the state before it is gone"),
+    ([entry(FIRST, has_snapshot=False), entry(SECOND, "rolled_back")], f"On node1, the state before .* {SECOND}"),
     ([entry(FIRST), entry(SECOND, "armed")], f"On node1, the guard of run {SECOND} is armed")])
 def test_a_run_is_undone_on_all_its_nodes_or_on_none(node1, reason):
     with pytest.raises(SelectionError, match=reason):
         fleet(node1=node1, node2=[entry(FIRST)]).choose(FIRST)
+
+
+def test_a_blocked_undo_says_which_nodes_can_go_on():
+    replaced = [entry(FIRST, has_snapshot=False), entry(SECOND)]
+    with pytest.raises(BlockedUndoError, match="^No node can undo") as error:
+        fleet(node1=replaced, node2=[]).choose(FIRST)
+    assert (error.value.replaced, error.value.able) == (["node1"], [])
+    with pytest.raises(BlockedUndoError, match="^Not all nodes") as error:
+        fleet(node1=replaced, node2=[entry(FIRST)], node3=[entry(FIRST), entry(SECOND, "armed")]).choose(FIRST)
+    assert (error.value.able, error.value.guarded) == (["node2"], {SECOND: ["node3"]})
+
+
+def test_a_run_with_left_rules_can_be_undone_again_also_after_a_later_run():
+    runs = fleet(node1=[entry(FIRST, "rules_left")], node2=[entry(FIRST, "rules_left"), entry(SECOND)])
+    assert undone(runs, FIRST) == {"node1": FIRST, "node2": FIRST}
 
 
 @pytest.mark.parametrize(("runs", "arguments", "message", "advice"), [

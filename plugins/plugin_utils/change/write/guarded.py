@@ -21,7 +21,6 @@ from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.commands.prepare_node import MISSING
 from ....module_utils.messages import printable
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ....module_utils.system.system_change import SystemChange, system_changes_in
 from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
 from ...common.report.diff import with_explained_diff
@@ -92,17 +91,10 @@ def begin_write(modules: NodeModules, window: Window, record: HostChanges, folde
         batch.warn_if_too_slow(window, modules.record.seconds + time.monotonic() - start)
         _note_run(folder, running.begun.run_id, modules.host)
     enter_of_batch(records.Prepared(writes, is_guarded, has_trials, len(probes) + bool(probe_tasks),
-                                    marks_of(record.modules), modules.record.write.reach, _system_changes(modules)),
-                   modules.host)
+                                    marks_of(record.modules), modules.record.write.reach,
+                                    modules.record.system_changes), modules.host)
     return {"changes": changes, "probes": probes, "probe_tasks": probe_tasks, "writes": writes,
             "has_trials": has_trials, "has_partner": modules.host in running.begun.partners}
-
-
-def _system_changes(modules: NodeModules) -> list[SystemChange]:
-    """Return what the node keeps besides its rules once it is confirmed."""
-    record = modules.record
-    results = [record.written.get(PACKAGES, {}), *(known.result for known in record.results.values())]
-    return [change for result in results for change in system_changes_in(result)]
 
 
 def _note_run(folder: str, run_id: str, host: str) -> None:

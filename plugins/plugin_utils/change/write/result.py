@@ -107,7 +107,7 @@ def finish_result(run: RunState, has_succeeded: bool) -> LastLines:
     own = replace(own_result(result), expectations=[line.strip() for line in tried], trials=trial_data(senders))
     saved, about_file = _save_last(result, own)
     unfinished = [line for earlier in saved.earlier if earlier.unfinished
-                  for line in (unfinished_text(earlier), *undo_lines(earlier))]
+                  for line in (unfinished_text(earlier), *undo_lines(earlier, saved))]
     lines = OutcomeTable(result.outcomes, result.begin.is_check).format(Display().columns).splitlines()
     for paragraph in filter(None, (tried, unfinished, [*own.advice, *about_file])):
         lines += ["", *paragraph]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
+from itertools import chain
 from statistics import median_low
 from typing import Any, NamedTuple
 
@@ -22,6 +23,8 @@ NEWEST = "newest"
 LAST_PER_NODE = "last_per_node"
 
 _LISTED_RUNS = 5
+#: The way back that works for each change.
+RESTORE_VARIABLES = "restore the old variables, for example with git revert. Then review and write them"
 
 Run = Mapping[str, Any]
 
@@ -40,6 +43,16 @@ class LaterChangesError(SelectionError):
     def __init__(self, message: str, hosts_by_run: Mapping[str, Sequence[str]]) -> None:
         super().__init__(message)
         self.hosts_by_run = hosts_by_run
+
+
+class BlockedUndoError(SelectionError):
+    """Some nodes cannot undo a run."""
+
+    def __init__(self, message: str, guarded: Mapping[str, Sequence[str]], replaced: Sequence[str],
+                 able: Sequence[str]) -> None:
+        """``guarded``: the hosts by the run whose guard is in the way. ``replaced``: those without the old state."""
+        super().__init__(message)
+        self.guarded, self.replaced, self.able = guarded, replaced, able
 
 
 class Choice(NamedTuple):
@@ -90,7 +103,8 @@ class FleetRuns:
         if not newest and any(self._runs.values()):
             raise SelectionError("The nodes do not know the name of their last run.", LAST_PER_NODE)
         if not newest:
-            raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node.")
+            raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node. "
+                                 f"To take another change back, {RESTORE_VARIABLES}.")
         if elsewhere not in self._times and time_in(elsewhere) >= int(self._times[newest][0]):
             raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
         return newest
@@ -120,29 +134,54 @@ class FleetRuns:
         if selected != LAST_PER_NODE and selected not in self._times:
             recent = sorted(self._times, key=self._times.__getitem__, reverse=True)[:_LISTED_RUNS]
             raise SelectionError(f"nodenet_rollback_run: no node that was read has the run {selected!r}. Use one of "
-                                 f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}.")
-        choices, blocked = {}, defaultdict(list)
+                                 f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}. To take an older change back, "
+                                 f"{RESTORE_VARIABLES}.")
+        choices, blocked = {}, {}
         for host, runs in self._runs.items():
-            current = self._current(host)
-            run = current if selected == LAST_PER_NODE else next(
+            run = self._current(host) if selected == LAST_PER_NODE else next(
                 (run for run in reversed(runs) if run["run_id"] == selected), None)
-            if run is None:
-                choices[host] = Choice(False, "", self._describe_kept(runs))
-            elif run["outcome"] == ROLLED_BACK:
-                choices[host] = Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
-            elif _kept_writes(run):
-                choices[host] = Choice(False, "", self._describe_kept_writes(run))
-            elif run is current:
-                choices[host] = Choice(True, run["run_id"], self._describe_undone(host, run))
-            elif current and run["has_snapshot"]:
-                blocked[f"the guard of run {current['run_id']} is armed; roll that run back first"].append(host)
-            else:
-                blocked["the state before it is gone, because a node stores only that of its last change"].append(host)
+            if choice := self._choice(host, run):
+                choices[host] = choice
+            elif run:
+                blocked[host] = run
         if blocked:
-            reasons = " ".join(f"On {compact_hosts(hosts)}, {reason}." for reason, hosts in blocked.items())
-            raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
-                                 "nodes, leave these out with --limit.")
+            raise self._blocked_error(selected, blocked, [host for host, choice in choices.items() if choice.undo])
         return choices
+
+    def _choice(self, host: str, run: Run | None) -> Choice | None:
+        """Return what undoes a run on a host; None if the host cannot do that."""
+        if run is None:
+            return Choice(False, "", self._describe_kept(self._runs[host]))
+        if run["outcome"] == ROLLED_BACK:
+            return Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
+        if _kept_writes(run):
+            return Choice(False, "", self._describe_kept_writes(run))
+        if run["has_snapshot"] and self._armed(host) in ("", run["run_id"]):
+            return Choice(True, run["run_id"], self._describe_undone(host, run))
+        return None
+
+    def _blocked_error(self, selected: str, blocked: Mapping[str, Run], able: Sequence[str]) -> BlockedUndoError:
+        guarded, replaced = defaultdict(list), defaultdict(list)
+        for host, run in blocked.items():
+            if run["has_snapshot"]:
+                guarded[self._armed(host)].append(host)
+            else:
+                changes = [later["run_id"] for later in self._runs[host][self._runs[host].index(run) + 1:]
+                           if later["has_snapshot"] and later["outcome"] != ARMED]
+                replaced[f", and {self.describe(changes[0])} has followed" if changes else ""].append(host)
+        reasons = [*(f"On {compact_hosts(hosts)}, the guard of run {run_id} is armed."
+                     for run_id, hosts in guarded.items()),
+                   *(f"On {compact_hosts(hosts)}, the state before it is gone: a node stores only that of its last "
+                     f"change{later}." for later, hosts in replaced.items())]
+        return BlockedUndoError(f"{'Not all nodes' if able else 'No node'} can undo {self.describe(selected)}. "
+                                f"{' '.join(reasons)}", guarded, [*chain(*replaced.values())], able)
+
+    def undoable(self, host: str) -> list[str]:
+        """Return the runs that a host can undo, at the latest after its armed guard."""
+        return [run["run_id"] for run in self._runs[host] if run["has_snapshot"] and run["outcome"] != ROLLED_BACK]
+
+    def _armed(self, host: str) -> str:
+        return next((run["run_id"] for run in self._runs[host] if run["outcome"] == ARMED), "")
 
     def has(self, run_id: str) -> bool:
         """Return whether a node knows a run."""

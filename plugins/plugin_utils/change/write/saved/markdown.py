@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import Any
 
 from ....common.report.host_ranges import compact_hosts
@@ -44,10 +45,16 @@ def result_markdown(result: SavedResult, steps: Sequence[str]) -> str:
     return document(lines, _MAX_BYTES, "result.json has all of it.")
 
 
-def undo_lines(saved: SavedResult) -> Iterator[str]:
-    """Yield the commands that undo what remains of an earlier write."""
+def undo_lines(saved: SavedResult, result: SavedResult) -> Iterator[str]:
+    """Yield the commands that undo what remains of an earlier write, which ``result`` includes."""
+    newer = takewhile(lambda other: other is not saved, (result, *result.earlier))
+    # A newer run that is known to be confirmed has already replaced the undo of this one.
+    later_runs = {host: undo.run_id for other in newer for undo in other.undo for host in undo.hosts}
     for undo in saved.undo:
-        yield f"To undo run {undo.run_id} on {compact_hosts(undo.hosts)}: {undo.command}"
+        for later in dict.fromkeys(map(later_runs.get, undo.hosts)):
+            part = undo.only_on([host for host in undo.hosts if later_runs.get(host) == later])
+            condition = f", unless run {later} was confirmed there" if later else ""
+            yield f"To undo run {undo.run_id} on {compact_hosts(part.hosts)}{condition}: {part.command}"
 
 
 def unfinished_text(saved: SavedResult) -> str:
@@ -84,7 +91,7 @@ def _table(result: SavedResult) -> list[str]:
 
 def _earlier_section(saved: SavedResult, result: SavedResult) -> list[str]:
     """Return the lines of an earlier result. A write that has succeeded needs only its undo, until that has run."""
-    lines, steps = [], list(undo_lines(saved))
+    lines, steps = [], list(undo_lines(saved, result))
     if saved.unfinished or is_undone(saved, result) or _is_answered(saved, result):
         lines = [_headline(saved), "", *_table(saved)]
         if saved.reason and not any(saved.reason in outcome.details for outcome in saved.hosts.values()):

@@ -1,0 +1,298 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""All histories of up to three commands in one directory: what its files say after each of them.
+
+The model has the true state of two nodes. ``test_journal.py`` has all histories within one command.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from copy import deepcopy
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+import ansible.constants as C
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import records
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import JournalEntry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import is_milestone, result_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import result as results
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns, SelectionError
+
+HOSTS, DEADLINE = ["a", "b"], "2999-01-01 00:00:00 UTC"
+#: The controller is killed after the node has armed its guard, after it has answered, or after it has confirmed.
+KILLS = ARMED, WRITTEN, CONFIRMED = "killed while armed", "killed when written", "killed when confirmed"
+BROKEN, LOST, UNANSWERED = "breaks a connection", "is lost", "loses the answer to its confirmation"
+
+
+class KilledError(Exception):
+    pass
+
+
+@dataclass
+class TrueNode:
+    """Like a real node, it keeps only the state before its last confirmed run."""
+
+    outcomes: dict = field(default_factory=dict)
+    armed: str = ""
+    last_change: str = ""
+
+    def arm(self, run):
+        self.armed, self.outcomes[run] = run, "armed"
+
+    def confirm(self):
+        self.last_change, self.outcomes[self.armed], self.armed = self.armed, "confirmed", ""
+
+    def roll_back(self, run):
+        assert run == self.armed or (run == self.last_change and not self.armed)
+        self.armed, self.outcomes[run] = "", "rolled_back"
+
+    def undoable(self):
+        return [run for run in (self.armed, self.last_change) if run and self.outcomes[run] != "rolled_back"]
+
+    def gathered(self):
+        runs = [{"run_id": run, "outcome": outcome, "since": 0, "has_snapshot": run in (self.armed, self.last_change)}
+                for run, outcome in self.outcomes.items()]
+        return {"runs": runs, "clock": 0, "since_last_run": {"changes": []}}
+
+
+def choose(nodes, run=""):
+    fleet = FleetRuns({host: node.gathered() for host, node in nodes.items()})
+    return fleet, fleet.choose(run or fleet.newest())
+
+
+class Directory:
+    """The nodes, and the commands that have run so far."""
+
+    def __init__(self, folder):
+        self.folder, self.nodes, self.names, self.entries = folder, {host: TrueNode() for host in HOSTS}, [], []
+        #: The cause for which the last write has failed, if it has.
+        self.failure = ""
+
+    def id_of(self, kind):
+        return f"2027010{len(self.names)}T000000Z-{kind}"
+
+    def enter(self, record, host=""):
+        self.entries.append(JournalEntry(record, host))
+        may_save = isinstance(record, (records.BatchBegun, records.WriteEnded, records.Confirmed))
+        if isinstance(record, (records.CommandBegun, records.CommandEnded)) or (
+                may_save and is_milestone(self.entries, record)):
+            self.save()
+
+    def save(self):
+        result = result_of(self.entries)
+        results.save(result, results.own_result(result))
+
+    def begin(self, command, hosts=HOSTS):
+        self.entries = []
+        self.enter(records.CommandBegun(command, hosts, time=results.time.time(), folder=str(self.folder),
+                                        is_wanted=True, result_id=self.id_of("0")))
+
+    def end(self, failure=""):
+        self.failure = failure
+        self.enter(records.CommandEnded(has_succeeded=not failure))
+
+    def look(self, hosts, work=("kube_nat_chains",)):
+        """Return whether no node has a guard. Otherwise the write is refused."""
+        for host in hosts:
+            if run := self.nodes[host].armed:
+                self.enter(records.GuardArmed(run, DEADLINE), host)
+            self.enter(records.Looked(work, "it has a guard" if run else "", has_other_guard=bool(run)), host)
+        if any(self.nodes[host].armed for host in hosts):
+            self.enter(records.Refused("another run has a guard", hosts=hosts))
+            self.end("it has a guard")
+            return False
+        return True
+
+    def write(self, hosts, victim="", fault=""):
+        self.begin("role", hosts)
+        if not self.look(hosts):
+            return
+        try:
+            for host in hosts:
+                if not self.write_host(host, fault if host == victim else ""):
+                    return self.end(fault)
+            self.end()
+        except KilledError:
+            self.failure = "Incomplete"
+
+    def write_host(self, host, fault):
+        node, run = self.nodes[host], self.id_of("1")
+
+        def may_kill(moment):
+            if fault == moment:
+                raise KilledError
+
+        self.enter(records.BatchBegun([host], run))
+        for record in (records.Prepared(), records.WriteSent(), records.GuardArmed(run)):
+            self.enter(record, host)
+        node.arm(run)
+        may_kill(ARMED)
+        self.enter(records.GuardArmed(run, DEADLINE), host)
+        self.enter(records.WriteEnded(False, True, ["kube_nat_chains"]), host)
+        may_kill(WRITTEN)
+        if fault not in (BROKEN, LOST):
+            self.enter(records.ConfirmSent(), host)
+            node.confirm()
+            may_kill(CONFIRMED)
+            if not fault:
+                self.enter(records.GuardEnded(run), host)
+                self.enter(records.Confirmed(["rules"]), host)
+                return True
+            self.enter(records.ConfirmFailed(is_answer_lost=True), host)
+        self.enter(records.UndoSent(fault), host)
+        if fault == BROKEN:
+            node.roll_back(run)
+            self.enter(records.GuardEnded(run), host)
+        self.enter(records.UndoEnded("" if fault == BROKEN else "no route"), host)
+        return False
+
+    def unchanged_write(self, hosts):
+        self.begin("role", hosts)
+        if self.look(hosts, work=()):
+            self.end()
+
+    def refused_write(self):
+        self.begin("apply")
+        self.enter(records.Refused("the input has changed", hosts=HOSTS))
+        self.end("the input has changed")
+
+    def mistyped_write(self):
+        self.begin("role")
+        for host in HOSTS:
+            self.enter(records.Looked([], "a variable is mistyped"), host)
+        self.end("a variable is mistyped")
+
+    def rollback(self):
+        self.begin("rollback")
+        for host, node in self.nodes.items():
+            self.enter(records.GuardArmed(node.armed, DEADLINE) if node.armed else records.GuardEnded(), host)
+            self.enter(records.RunsRead(node.undoable()), host)
+        try:
+            _fleet, choices = choose(self.nodes)
+        except SelectionError as error:
+            self.enter(records.Stopped(str(error)))
+            choices = {}
+        for host, choice in choices.items():
+            if choice.undo:
+                self.nodes[host].roll_back(choice.run_id)
+                self.enter(records.GuardEnded(choice.run_id), host)
+                self.enter(records.RunUndone(choice.run_id), host)
+            self.enter(records.Done(("rolled back" if choice.undo else "unchanged", choice.details)), host)
+        self.enter(records.CommandEnded(has_succeeded=bool(choices)))
+        text = (self.folder / "result.md").read_text()
+        for choice in choices.values():
+            assert not choice.undo or f"## Undone: run {choice.run_id}" in text, self.names
+
+    def expire_guards(self):
+        for node in self.nodes.values():
+            if node.armed:
+                node.roll_back(node.armed)
+
+    def check(self):
+        saved, text = json.loads((self.folder / "result.json").read_text()), (self.folder / "result.md").read_text()
+        context = self.names, text
+        assert not (self.failure and saved["complete"]) and self.failure in text, context
+        assert saved["complete"] or self.failure or saved["command"] == "rollback", context
+        listed = {(undo["run_id"], host) for result in (saved, *saved["earlier"]) for undo in result["undo"]
+                  for host in undo["hosts"]}
+        commands = [(*_run_and_hosts(command), unless) for unless, command in re.findall(
+            r"(?:unless run (\S+) was confirmed there: )?(ansible-playbook .*)", text)]
+        for host, node in self.nodes.items():
+            for run in node.undoable():
+                assert (run, host) in listed and (self.folder / f"runs/result-{run}.md").exists(), context
+                assert any(named == run and host in hosts for named, hosts, _unless in commands), context
+            # A controller that is killed before the node has answered cannot know whether it has a guard.
+            if node.armed and (node.armed, host) not in {(guard["run_id"], guard["host"]) for guard in saved["guards"]}:
+                assert f"Unless run {node.armed} confirms them, its guard" in text, context
+        self.check_commands(commands, context)
+
+    def check_commands(self, commands, context):
+        """In their order, the commands undo all that can be undone, and none is refused."""
+        nodes = deepcopy(self.nodes)
+        for run, hosts, unless in commands:
+            if any(nodes[host].last_change == unless != "" for host in hosts):
+                continue
+            _fleet, choices = choose({host: nodes[host] for host in hosts}, run)
+            for host, choice in choices.items():
+                if choice.undo:
+                    nodes[host].roll_back(run)
+        assert not any(node.undoable() for node in nodes.values()), context
+
+
+def _run_and_hosts(command):
+    words = shlex.split(command)
+    run = next(word for word in words if word.startswith("nodenet_rollback_run=")).partition("=")[2]
+    return run, words[words.index("--limit") + 1].split(",") if "--limit" in words else HOSTS
+
+
+COMMANDS = {
+    "write": partial(Directory.write, hosts=HOSTS), "write of b": partial(Directory.write, hosts=["b"]),
+    **{f"{victim} {fault}": partial(Directory.write, hosts=HOSTS, victim=victim, fault=fault)
+       for victim, faults in (("a", (BROKEN, WRITTEN)), ("b", (BROKEN, LOST, UNANSWERED, *KILLS))) for fault in faults},
+    "write of a without a change": partial(Directory.unchanged_write, hosts=["a"]),
+    "refused write": Directory.refused_write, "mistyped write": Directory.mistyped_write,
+    "rollback": Directory.rollback}
+
+
+def run_histories(directory, names, depth):
+    """Run each of these commands, and all that can follow it. Return the number of histories."""
+    files = {path: path.read_bytes() for path in directory.folder.rglob("*.*")}
+    count, has_guards = 0, any(node.armed for node in directory.nodes.values())
+    for name, waits in ((name, waits) for name in names for waits in {False, has_guards}):
+        for path in directory.folder.rglob("*.*"):
+            path.unlink()
+        for path, content in files.items():
+            path.write_bytes(content)
+        later = deepcopy(directory)
+        later.names.append(f"{'guards expire, ' if waits else ''}{name}")
+        if waits:
+            later.expire_guards()
+        COMMANDS[name](later)
+        later.check()
+        count += 1 + (run_histories(later, COMMANDS, depth - 1) if depth > 1 else 0)
+    return count
+
+
+@pytest.fixture
+def directory(tmp_path, monkeypatch):
+    # Files below this folder are written without fsync.
+    monkeypatch.setattr(C, "DEFAULT_LOCAL_TMP", str(tmp_path))
+    (tmp_path / "reports").mkdir()
+    return Directory(Path(tmp_path, "reports"))
+
+
+@pytest.mark.parametrize("depth", [2, pytest.param(3, marks=[pytest.mark.slow, pytest.mark.ci])])
+@pytest.mark.parametrize("first", COMMANDS)
+def test_the_files_name_each_guard_and_each_run_that_can_be_undone(directory, first, depth):
+    assert run_histories(directory, [first], depth) > len(COMMANDS) ** (depth - 1)
+
+
+def test_a_job_that_is_refused_during_a_window_and_that_window_keep_each_other(directory):
+    directory.names = ["window"]
+    directory.write(HOSTS, "b", WRITTEN)
+    window, run = directory.entries, directory.id_of("1")
+    directory.names.append("job")
+    directory.begin("role")
+    directory.enter(records.Looked([], has_other_guard=False), "b")
+    job, directory.entries = directory.entries, window
+    directory.save()
+    directory.entries = job
+    directory.end("a task has failed")
+    saved = json.loads((directory.folder / "result.json").read_text())
+    assert [(guard["host"], guard["run_id"]) for guard in saved["guards"]] == [("b", run)]
+    assert [(earlier["run_ids"], earlier["unfinished"]) for earlier in saved["earlier"]] == [([run], ["b"])]
+
+
+def test_an_own_result_stays_while_its_run_can_be_undone(directory, monkeypatch):
+    monkeypatch.setattr(Directory, "id_of", lambda self, kind: f"202701{len(self.names):02}T000000Z-{kind}")
+    for day in range(25):
+        directory.names.append("write")
+        directory.write(["b"] if day else HOSTS)
+    days = sorted(int(path.name[13:15]) for path in directory.folder.glob("runs/*.md"))
+    assert days == [1, *range(6, 26)]
