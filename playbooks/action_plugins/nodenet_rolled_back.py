@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal import outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import enter
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import all_entries, enter
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.outcomes import Outcome
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.records import Done, Noted, RunUndone
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.after_rollback import (
@@ -30,7 +30,9 @@ class ActionModule(Step):
         if tries == "node":
             return shown_as_skipped(not try_on_node(self, self.variables))
         if tries:
-            enter(Noted(finish_trials(self, self.variables)))
+            without_rules = [host for record, host in all_entries()
+                             if isinstance(record, RunUndone) and record.had_no_rules]
+            enter(Noted(finish_trials(self, self.variables, without_rules)))
         else:
             if choice["undo"] and not self._task.check_mode:
                 enter(RunUndone(choice["run_id"], bool(rollback.get("rules_left")), rollback.get("rules_before") == []),

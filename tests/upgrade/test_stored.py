@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import subprocess
 import sys
 import time
 import zipfile
@@ -21,8 +20,7 @@ from ansible_collections.metal.nodenet.plugins.modules import calico_masq, float
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from support.harness.agent import Agent
-from support.harness.commits import cached_collections
-from support.harness.fleet import TOP
+from support.harness.commits import cached_collections, run_release
 from support.harness.node import node
 from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
@@ -54,19 +52,11 @@ class OldNode:
 
     def confirm_with_its_release(self):
         """Confirm run-3 with the code of the release. No recording ends with a confirmed run."""
-        if subprocess.call(["git", "-C", TOP, "cat-file", "-e", self.release], stderr=subprocess.DEVNULL):
-            pytest.skip(f"this clone lacks the commit {self.release}")
         task = {"metal.nodenet.commit_guard": {"state": "confirmed", "run_id": "run-3",
                                                "state_dir": str(self.agent.folder)}}
         play = self.fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": [task]}])
-        collections = cached_collections(self.release)
-        # run_ansible would keep one server for each release until the last test.
-        done = subprocess.run(
-            [sys.executable, "-m", "ansible", "playbook", "-vvvv", "-i", "inventory.yml", play], cwd=self.fleet.folder,
-            env={**os.environ, "ANSIBLE_COLLECTIONS_PATH": f"{collections}:{sys.prefix}/collections"},
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        assert done.returncode == 0, done.stdout
-        assert f"metal.nodenet from {collections}/" in done.stdout
+        run = run_release(self.release, self.fleet.folder, "-vvvv", str(play)).ok()
+        assert f"metal.nodenet from {cached_collections(self.release)}/" in run.text
         assert not (self.agent.folder / "guard/armed.json").exists()
 
     def reboot(self):

@@ -6,10 +6,15 @@
 from __future__ import annotations
 
 import fcntl
+import os
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+
+import pytest
+
+from support.harness.playbooks import PlaybookRun
 
 #: Tests of an upgrade under traffic start with this release.
 PREVIOUS_RELEASE = "9a0e7121"
@@ -37,3 +42,16 @@ def cached_collections(commit: str) -> Path:
             export_collection(name, collections)
             (collections / "complete").touch()
     return collections
+
+
+def run_release(commit: str, folder: Path, *arguments: str) -> PlaybookRun:
+    """Run ``ansible-playbook`` with the collection of a commit, and with ``folder/inventory.yml``."""
+    if subprocess.call(["git", "-C", _TOP, "cat-file", "-e", commit], stderr=subprocess.DEVNULL):
+        pytest.skip(f"this clone lacks the commit {commit}")
+    # run_ansible would keep one server for each release until the last test.
+    done = subprocess.run(
+        [sys.executable, "-m", "ansible", "playbook", "-i", "inventory.yml", *arguments], cwd=folder,
+        env={**os.environ, "ANSIBLE_PIPELINING": "True",
+             "ANSIBLE_COLLECTIONS_PATH": f"{cached_collections(commit)}:{sys.prefix}/collections"},
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    return PlaybookRun(done.returncode, done.stdout, done.stderr)

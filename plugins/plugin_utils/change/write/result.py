@@ -152,8 +152,8 @@ def _advice(result: CommandResult) -> Iterator[str]:
     elif result.is_ended and not result.is_complete and _hosts_with(result, *outcomes.UNFINISHED):
         yield "Correct the cause, and run the command again."
     if result.is_write:
-        yield from undo_advice(result, is_undone) if result.is_ended else _running_undo_advice(result)
         yield from what_undo_leaves(result)
+        yield from undo_advice(result, is_undone) if result.is_ended else _running_undo_advice(result)
     yield from rollback_advice(result)
 
 

@@ -24,9 +24,9 @@ def site(tmp_path):
         yield TriedSite(stack, tmp_path)
 
 
-def run_printed(site, text):
+def run_printed(site, text, position=-1):
     """Run the last command that a text has for rollback."""
-    words = shlex.split(re.findall(r"ansible-playbook .*metal\.nodenet\.rollback.*", text)[-1])
+    words = shlex.split(re.findall(r"ansible-playbook .*metal\.nodenet\.rollback.*", text)[position])
     return site.fleet.run("metal.nodenet.rollback", *(word for word in words[3:] if word != "metal.nodenet.rollback"),
                           namespace=site.hosts["router"].name)
 
@@ -88,6 +88,57 @@ def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tm
     assert site.fleet.saves() == after
     assert "1 expectation: 1 working" in run_printed(site, plain.stdout).ok().flat
     assert site.fleet.saves() == before
+
+
+@pytest.mark.play
+@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
+def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
+    site.set([DB], node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
+             prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+             prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    site.run("remove", "--limit", "node2", node_expect=[]).ok()
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(SPARE.values())
+    site.fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": site.objects()})
+    written = site.run(way, "--limit", "node1,node2").ok()
+    assert "Before this run, node2 had no rules." in written.flat
+    assert re.search(r"the undo does not take back: [^:]*files", written.flat)
+    after = site.fleet.saves()
+    run_printed(site, written.stdout.partition("except on node2")[2], 0).ok()
+    assert site.fleet.saves() == {**before, "node2": after["node2"]}
+    result = site.fleet.read("reports/result.json")
+    [write] = result["earlier"]
+    assert result["complete"] and result["undone"] == write["run_ids"]
+    assert site.fleet.read(f"reports/runs/result-{write['run_ids'][0]}.json")["hosts"] == write["hosts"]
+    undone = run_printed(site, write["undo"][0]["command"]).ok()
+    assert "node2 had no rules before the run, and has none now" in undone.flat and "may be gone" not in undone.flat
+    assert "KUBE-SVC" not in site.hosts["node2"].save("ipv4")
+
+
+@pytest.mark.play
+def test_a_write_names_the_tasks_that_its_undo_does_not_take_back(site):
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([DB])
+    task = {"metal.nodenet.service_loop_block": {"cidrs": ["10.97.0.0/16"], "state_dir": "{{ node_state_dir }}"}}
+    written = site.run("role", *ONLY_NODE1, play={"post_tasks": [task]}).ok()
+    assert "On node1, the undo does not take back: service_loop_block without a guard" in written.flat
+    run_printed(site, written.stdout).ok()
+    assert "10.97.0.0/16" in site.hosts["node1"].save("ipv4") and SPARE[4] not in site.hosts["node1"].save("ipv4")
+
+
+@pytest.mark.play
+@pytest.mark.ci
+def test_rules_that_were_left_to_kube_proxy_have_a_command_that_restores_them(site, tmp_path):
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(SPARE.values())
+    site.set([])
+    written = site.run("role", *ONLY_NODE1).ok()
+    with running("kube-proxy", site.hosts["node1"], tmp_path):
+        left = run_printed(site, written.stdout).ok()
+        assert "rules left node1" in left.flat and not site.fleet.read("reports/result.json")["complete"]
+        assert site.fleet.saves() != before
+        run_printed(site, left.stdout).ok()
+    assert site.fleet.saves() == before and site.fleet.read("reports/result.json")["complete"]
 
 
 @pytest.mark.play

@@ -9,7 +9,7 @@ The old rules have the endpoints of their time, whose pods may be gone. Nothing 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
@@ -75,18 +75,21 @@ def _with_request(sender: SenderTrials, modules: NodeModules) -> SenderTrials:
     return sender._replace(order=order, request=plain(modules.expectation_request(sent) or {}))
 
 
-def finish_trials(action: Any, variables: Variables) -> list[str]:
-    """Open the connections of the controller, and return the lines about all connections."""
+def finish_trials(action: Any, variables: Variables, without_rules: Collection[str]) -> list[str]:
+    """Open the connections of the controller, and return the lines about all connections.
+
+    ``without_rules``: the hosts that the rollback has left without rules. The result names that cause.
+    """
     senders = take_senders()
     if not senders:
         return []
     controller = controller_for(action, variables, [sender.order for sender in senders])
     if controller.order.entries:
         senders.append(controller if controller.error else run_phase(action, variables, controller, TrialPhase.BEFORE))
-    return list(describe_trials(senders))
+    return list(describe_trials(senders, without_rules))
 
 
-def describe_trials(senders: Sequence[SenderTrials]) -> Iterator[str]:
+def describe_trials(senders: Sequence[SenderTrials], without_rules: Collection[str]) -> Iterator[str]:
     """Yield the count of the expectations, those that fail or were not tried, and what to do."""
     failures: dict[str, list[str]] = defaultdict(list)
     gaps: dict[str, list[str]] = defaultdict(list)
@@ -110,8 +113,12 @@ def describe_trials(senders: Sequence[SenderTrials]) -> Iterator[str]:
     yield from (f"  not tried: {text}: {next(filter(None, gaps[text]), 'no host of this rollback has a client for it')}"
                 for text in untried)
     yield from _errors(senders)
-    if failures:
+    if _has_failure([sender for sender in senders if sender.host not in without_rules]):
         yield _ADVICE
+
+
+def _has_failure(senders: Sequence[SenderTrials]) -> bool:
+    return any(trial.fails(trial.before) for sender in senders for trial in sender.order.trials)
 
 
 def _errors(senders: Sequence[SenderTrials]) -> Iterator[str]:

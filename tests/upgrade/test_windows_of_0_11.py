@@ -1,0 +1,87 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Jobs and playbooks that were written against 0.11.0. Each test also runs with that release."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from support.harness.commits import run_release
+from support.harness.fleet import Fleet, cluster
+from support.harness.node import node
+
+pytestmark = [pytest.mark.slow, pytest.mark.play]
+
+RELEASE = "e9595892"
+ROLE = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
+
+
+class Site:
+    """Two nodes that have the rules of two Services."""
+
+    def __init__(self, folder, nodes, release):
+        self.release = release
+        self.fleet = Fleet(folder, nodes, node_cluster="cluster.json", nodenet_dir="reports", node_prerequisites=False,
+                           persistence_units="never", ansible_become=False, node_name="{{ inventory_hostname }}")
+        self.fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+        for name, host in nodes.items():
+            assert host.module(cluster=str(folder / "cluster.json"), remote_src=True, node_name=name, remember=True,
+                               state_dir=str(self.fleet.state_dir(name)))["changed"]
+
+    def run(self, playbook, *options):
+        if not isinstance(playbook, str):
+            playbook = str(self.fleet.write("site.yml", [{"gather_facts": False, **play} for play in playbook]))
+        if self.release:
+            return run_release(self.release, self.fleet.folder, playbook, *options)
+        return self.fleet.run(playbook, *options)
+
+    def hosts_with(self, text):
+        return [name for name, saves in self.fleet.saves().items() if text in json.dumps(saves)]
+
+
+@pytest.fixture(params=[RELEASE, pytest.param("", marks=pytest.mark.ci)], ids=["0.11.0", "now"])
+def site(request, tmp_path):
+    with node() as first, node() as second:
+        yield Site(tmp_path, {"node1": first, "node2": second}, request.param)
+
+
+@pytest.mark.parametrize("victim", ["node1", "node2"])
+def test_the_result_of_a_job_that_rolls_back_after_a_failure_has_that_failure(site, victim):
+    site.fleet.write("cluster.json", cluster(["10.244.1.6"], services=2))
+    probe = {"name": "health", "retries": 0, "command": ["test", "{{ inventory_hostname }}", "!=", victim]}
+    variables = site.fleet.write("window.json", {"nodenet_probes": [probe], "node_probe_expectations": True})
+    site.run([{"hosts": "nodes", "tasks": [ROLE]}], "-e", f"@{variables}").failed()
+    written = site.fleet.read("reports/result.json")
+    assert "health" in written["hosts"][victim]["details"]
+    for _repeated in range(2):
+        site.run("metal.nodenet.rollback").ok()
+        result = site.fleet.read("reports/result.json")
+        assert not result["complete"] and result["run_ids"] == written["run_ids"]
+        assert result["hosts"][victim] == written["hosts"][victim]
+        assert "health" in (site.fleet.folder / "reports/result.md").read_text()
+    assert not site.hosts_with("10.244.1.6")
+
+
+@pytest.mark.parametrize("options", [["--check"], ["-e", "node_probe_expectations=true"]], ids=["check", "guarded"])
+def test_a_registered_result_has_its_warnings(site, tmp_path, options):
+    site.fleet.write("cluster.json", cluster(["10.244.1.6", "10.244.1.600"], services=2))
+    save = {"ansible.builtin.copy": {"content": "{{ kube_nat_result.warnings | string }}",
+                                     "dest": str(tmp_path / "warnings")}, "check_mode": False}
+    site.run([{"hosts": "node1", "tasks": [ROLE, save]}], *options).ok()
+    assert "10.244.1.600" in (tmp_path / "warnings").read_text()
+
+
+@pytest.mark.parametrize("is_guarded", [False, True], ids=["unguarded", "guarded"])
+def test_later_plays_are_judged_on_their_own_after_a_rescued_refusal(site, is_guarded):
+    site.fleet.write("lossy.json", cluster(["10.244.1.6"], services=1))
+    site.fleet.write("cluster.json", cluster(["10.244.1.7"], services=2))
+    gate = {"node_refuse": ["losses"], "node_probe_expectations": is_guarded}
+    attempt = {"block": [{**ROLE, "vars": {"node_cluster": "lossy.json"}}], "rescue": [{"ansible.builtin.debug": None}]}
+    run = site.run([{"hosts": "node1", "vars": gate, "tasks": [attempt]},
+                    {"hosts": "node2", "vars": gate, "tasks": [ROLE]},
+                    {"hosts": "node2", "vars": gate, "tasks": [attempt]},
+                    {"hosts": "node1", "vars": gate, "tasks": [ROLE]}]).ok()
+    assert run.count("rescued") == {"node1": 1, "node2": 1}
+    assert site.hosts_with("10.244.1.7") == site.hosts_with("default/web1") == ["node1", "node2"]
