@@ -137,7 +137,8 @@ def write_rules(modules: NodeModules, window: Window, plans: Mapping[str, str] |
     enter_of_batch(records.WriteEnded(bool(failure), is_guarded and may_be_armed, _changes_in(results)["changes"],
                                       only_stored), modules.host)
     record.forget_results()
-    record.written.update({} if failure else {**result.get("modules", {}), **_of_other_steps(results)})
+    record.written.update({} if failure else {**_with_warnings(result.get("modules", {}), results),
+                                              **_of_other_steps(results)})
     record.save()
     if not failure:
         if is_guarded:
@@ -193,6 +194,15 @@ def _failure_of_execution(error: AnsibleError) -> dict[str, Any]:
     if isinstance(error, AnsibleConnectionFailure):
         return {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable_node": True}
     return {"failed": True, "msg": error.message}
+
+
+def _with_warnings(shown: _Results, results: _Results) -> _Results:
+    """Return the results that the later task of each module registers. Ansible prints equal warnings once."""
+    # Ansible's own warnings are objects.
+    texts = {module: [text for text in results[module].get("warnings") or () if isinstance(text, str)]
+             for module in shown}
+    return {module: {**result, "warnings": texts[module]} if texts[module] else result
+            for module, result in shown.items()}
 
 
 def _of_other_steps(results: _Results) -> _Results:
