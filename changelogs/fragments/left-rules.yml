@@ -1,3 +1,4 @@
+---
 minor_changes:
   - Change windows - A run stays undoable while it has rules that its rollback has left to kube-proxy or Felix. A second
     rollback restores them, with ``takeover`` or after that program has stopped. ``commit_guard`` returns the outcome
