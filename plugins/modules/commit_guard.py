@@ -188,13 +188,18 @@ rules_before:
   type: list
   elements: str
   sample: [kube_nat_chains, calico_masq]
-  version_added: 0.14.0
+  version_added: 0.13.0
+rules_left:
+  description: Whether rules of the run are left to kube-proxy or Felix. Another rollback of the run can restore them.
+  returned: for O(state=rolled_back)
+  type: bool
+  version_added: 0.13.0
 reason:
   description: The expected connections that the run has broken. With C(node_probe_expectations), a node tries these by
     itself.
   returned: for O(state=rolled_back), if the node has already rolled back because of them
   type: str
-  version_added: 0.14.0
+  version_added: 0.13.0
 diff:
   description: The changes of the rollback, one entry for each family and table.
   returned: for O(state=rolled_back)

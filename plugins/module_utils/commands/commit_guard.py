@@ -206,7 +206,8 @@ def _roll_back_left(options: GuardOptions, run: history.Run, warn: Warn, message
 
 def _result_of(plan: rollback.RollbackPlan, options: GuardOptions, messages: list[str]) -> Result:
     return {"restored": plan.describe(), "not_restored": list(plan.not_restored), "rules_before": plan.rules_before,
-            "diff": diff_steps(plan.steps, options.diff_limit), "messages": messages}
+            "rules_left": bool(plan.left_modules), "diff": diff_steps(plan.steps, options.diff_limit),
+            "messages": messages}
 
 
 def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Warn) -> rollback.RollbackPlan:
@@ -320,7 +321,7 @@ def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Resul
     if outcome == guard.CONFIRMATION and not options.undo_confirmed:
         raise ReconcileError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.",
                              {"changed": False, "is_confirmed": True})
-    return {"changed": False, "restored": [], "not_restored": [], "diff": [],
+    return {"changed": False, "restored": [], "not_restored": [], "rules_left": False, "diff": [],
             "rules_before": _rules_before_ended_run(options), "messages": [_why_not_armed(options, current)],
             **_own_reason(options)}
 

@@ -43,7 +43,8 @@ def take_back(modules: NodeModules) -> dict[str, Any]:
         return {}
     error = f"it shares a floating IP with {compact_hosts(partners)}, which is not confirmed"
     enter(UndoSent(error, UndoCause.PARTNER), modules.host)
-    return _roll_back(modules, {"run_id": batch.begun.run_id, "undo_confirmed": True})
+    return _roll_back(modules, {"run_id": batch.begun.run_id, "undo_confirmed": True,
+                                "takeover": modules.variables.is_on("node_takeover")})
 
 
 def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, Any]:
