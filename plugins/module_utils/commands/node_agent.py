@@ -37,6 +37,7 @@ from ..state_dir import (
     write_atomically,
 )
 from ..stored.format import StateError
+from ..system.end_state import ABSENT
 
 #: Number of agents that are kept. A running agent may still load parts of itself from an older file.
 _KEPT_AGENTS = 2
@@ -146,11 +147,16 @@ def _check_no_guard(state_dir: StateDir) -> None:
 
 def is_installed(state_dir: StateDir, sha256: str) -> bool:
     """Return True if the installed agent is the one that was sent."""
+    return archive_hash(agent_path(state_dir)) == sha256
+
+
+def archive_hash(path: str) -> str:
+    """Return the SHA-256 of an installed agent; ``ABSENT`` if there is none that can be read."""
     try:
-        with open(agent_path(state_dir), "rb") as file:
-            return hashlib.sha256(file.read()).hexdigest() == sha256
+        with open(path, "rb") as file:
+            return hashlib.sha256(file.read()).hexdigest()
     except OSError:
-        return False
+        return ABSENT
 
 
 def install(state_dir: StateDir, sent: str | None, sha256: str) -> str:

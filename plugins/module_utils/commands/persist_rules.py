@@ -12,14 +12,16 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..agent.commit_confirm.agent_check import AgentCheckError, check_once
+from ..agent.installed_agent import agent_path
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..netfilter.errors import NetfilterError
 from ..option_table import option
 from ..reconcile.owner import SERVICE_MODULE
-from ..state_dir import FOLLOW
+from ..state_dir import APPLIED, FOLLOW
 from ..stored.format import StateError
 from ..system.changes import SystemChanges
+from ..system.end_state import ABSENT, ItemKind, presence
 from ..system.system_change import AGENT
 from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
 from ..system.units import SystemdUnits, service_manager
@@ -89,6 +91,10 @@ def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callabl
     """Return the result of the module ``node_agent`` for the same state."""
     if options.only_units:
         return {}
+    if options.state != "forgotten":
+        changes.leaves(ItemKind.AGENT, agent_path(options.directory),
+                       options.agent_sha256 if options.state == "present" else ABSENT,
+                       node_agent.archive_hash(agent_path(options.directory)))
     result = node_agent.run(node_agent.NodeAgentOptions.from_params(options.to_params(), options.check_mode), warn)
     if result["changed"]:
         changes.describe(f"{options.state_dir}: {_AGENT_CHANGES[options.state]}")
@@ -120,10 +126,7 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
         units.remove(_HEALING)
         return
     units.enable(HEAL_TIMER)
-    if written.intersection(_HEALING):
-        units.change("restart", HEAL_TIMER)
-    else:
-        units.start(HEAL_TIMER)
+    units.start(HEAL_TIMER, again=not written.isdisjoint(_HEALING))
 
 
 def _check_agent(options: PersistOptions, agent: str, warn: Callable[[str], None]) -> None:
@@ -147,6 +150,10 @@ def _forget(options: PersistOptions, units: SystemdUnits | None, changes: System
     result = _change_agent(options, changes, warn)
     if not options.modules or not result:
         return
+    for module in options.modules:
+        if module not in result["remaining"]:
+            changes.leaves(ItemKind.STORED_CONFIGURATION, options.directory.file(APPLIED, f"{module}.json"), ABSENT,
+                           presence(module in result["stored"]))
     if remaining := [module for module in result["remaining"] if module not in forgotten]:
         reason = result["kept_because"] or "this run does not manage these modules, or stores their configuration"
         changes.notes.append("node_persistence is false, but the node keeps the last-applied configurations of "

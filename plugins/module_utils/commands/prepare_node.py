@@ -18,6 +18,7 @@ from ..state_dir import read_text
 from ..stored.format import StateError
 from ..system.advertisements import advertised_links
 from ..system.changes import SystemChanges
+from ..system.end_state import ABSENT, END_STATE, PRESENT, HostItem, ItemKind, presence
 from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, ServiceRules, needs_route_localnet, read_service_rules
 from ..system.sysctl_files import override_warnings, path_of, saved_value, with_value
 from ..system.system_change import KERNEL_MODULE, SYSCTL
@@ -27,6 +28,7 @@ MISSING = "missing"
 #: The names of kernel modules in that result. xt_comment stands for all that iptables needs.
 XT_COMMENT, BR_NETFILTER = "xt_comment.ko", "br_netfilter.ko"
 
+_LOADED, _NOT_LOADED = "loaded", "not loaded"
 _MODULES_TEXT = "# Written by the role metal.nodenet.prerequisites.\nbr_netfilter\n"
 
 
@@ -68,6 +70,8 @@ class _Sysctl(NamedTuple):
     variable: str
     consequence: str
     value: str = "1"
+    #: See ``HostItem``.
+    is_required: bool = True
 
 
 _IP_FORWARD = _Sysctl("net.ipv4.ip_forward", "prerequisites_ip_forward",
@@ -102,8 +106,11 @@ def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
         accept_ra = _accept_ra_sysctls() if options.ipv6_forwarding else []
         if options.install:
             required, optional = _missing(options)
+            for tool in options.commands() + ([XT_COMMENT] if options.iptables else []):
+                changes.leaves(ItemKind.TOOL, tool, PRESENT, presence(tool not in required))
             if options.packages or required or optional:
-                return {"changed": False, MISSING: {"required": required, "optional": optional}}
+                return {"changed": False, MISSING: {"required": required, "optional": optional},
+                        END_STATE: changes.result(with_diff)[END_STATE]}
         has_loaded = options.br_netfilter and _load_br_netfilter(options.modules_file, changes)
         _set_sysctls(accept_ra, _enabled_sysctls(options, warn), options.sysctl_file, changes, warn,
                      _BRIDGE_CALLS if has_loaded else ())
@@ -120,7 +127,8 @@ def _accept_ra_sysctls() -> list[_Sysctl]:
                          "accept_ra 2 into its inet6 stanza in /etc/network/interfaces or interfaces.d, or set "
                          "prerequisites_ipv6_forwarding to false. Nothing was changed on this node")
     return [_Sysctl(f"net.ipv6.conf.{link.name.replace('.', '/')}.accept_ra", _IPV6_FORWARDING.variable,
-                    "IPv6 forwarding deletes the routes from router advertisements", "2") for link in links]
+                    "IPv6 forwarding deletes the routes from router advertisements", "2", is_required=False)
+            for link in links]
 
 
 def _missing(options: PrepareOptions) -> tuple[list[str], list[str]]:
@@ -135,6 +143,26 @@ def _missing(options: PrepareOptions) -> tuple[list[str], list[str]]:
     if options.br_netfilter and not _has_br_netfilter() and not _can_load("br_netfilter"):
         optional.append(BR_NETFILTER)
     return required, optional
+
+
+def tool_state(name: str) -> str:
+    """Return the value of ``ItemKind.TOOL``."""
+    return presence(name not in _missing(PrepareOptions(nftables=True, br_netfilter=False))[0])
+
+
+def br_netfilter_state() -> str:
+    """Return the value of ``ItemKind.KERNEL_MODULE``."""
+    return _LOADED if _has_br_netfilter() else _NOT_LOADED
+
+
+def state_after_packages(options: PrepareOptions) -> list[HostItem]:
+    """Return what a run adds to the end state if its packages turn out to bring br_netfilter, or modprobe."""
+    items = [(ItemKind.KERNEL_MODULE, "br_netfilter", _LOADED, _NOT_LOADED),
+             (ItemKind.FILE, options.modules_file, _MODULES_TEXT, ABSENT)]
+    for sysctl in _BRIDGE_CALLS if options.bridge_nf_call else ():
+        items += [(ItemKind.SYSCTL, sysctl.name, sysctl.value, ABSENT),
+                  (ItemKind.SAVED_SYSCTL, f"{sysctl.name} in {options.sysctl_file}", sysctl.value, ABSENT)]
+    return [HostItem(kind.value, *values, is_required=False) for kind, *values in items]
 
 
 def _can_load(module: str) -> bool:
@@ -163,10 +191,10 @@ def _is_br_netfilter_loaded() -> bool:
 
 def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
     """Return whether this run loads the module."""
-    if _is_br_netfilter_loaded():
-        changes.write_own_file(modules_file, _MODULES_TEXT)
-    elif _has_br_netfilter():
-        return False
+    if _has_br_netfilter():
+        changes.leaves(ItemKind.KERNEL_MODULE, "br_netfilter", _LOADED, _LOADED)
+        if _is_br_netfilter_loaded():
+            changes.write_own_file(modules_file, _MODULES_TEXT)
     elif changes.check_mode and not find_tool("modprobe"):
         changes.notes.append("without modprobe, check mode cannot tell whether the kernel module br_netfilter is "
                              "available. If it is, a real run loads it and sets its sysctls.")
@@ -174,6 +202,7 @@ def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
     elif _can_load("br_netfilter"):
         changes.record("br_netfilter", "not loaded\n", "loaded\n")
         changes.list_change(KERNEL_MODULE, "br_netfilter", "loaded")
+        changes.leaves(ItemKind.KERNEL_MODULE, "br_netfilter", _LOADED, _NOT_LOADED)
         for sysctl in _BRIDGE_CALLS:
             changes.list_change(SYSCTL, sysctl.name, f"none → {sysctl.value}")
         # To load it switches these on. With all of them off, it has no effect.
@@ -241,6 +270,9 @@ def _set_sysctls(first: Sequence[_Sysctl], others: Sequence[_Sysctl], path: str,
             if sysctl in first:
                 break
         else:
+            changes.leaves(ItemKind.SYSCTL, sysctl.name, sysctl.value, current, sysctl.is_required)
+            changes.leaves(ItemKind.SAVED_SYSCTL, f"{sysctl.name} in {path}", sysctl.value,
+                           saved_value(text, sysctl.name) or ABSENT, sysctl.is_required)
             text = with_value(text, sysctl.name, sysctl.value)
     changes.edit_file(path, text)
     if errors:

@@ -30,6 +30,7 @@ from ..reconcile.context import WriteNeeded
 from ..reconcile.owner import is_followed_node
 from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
 from ..state_dir import StateDir
+from ..system.end_state import END_STATE
 from ..system.localnet import AFTER_RULES, BEFORE_RULES, ServiceRules, planned_service_rules
 from ..system.system_change import SYSTEM_CHANGES
 from .last_rules import TAKING_PORTS
@@ -312,7 +313,8 @@ class _StepsRun:
                 return run(options, *arguments, save)
         result = run(options, *arguments, rules=self._planned_rules() if options.stage == AFTER_RULES else None)
         if MISSING in result:
-            result[SYSTEM_CHANGES] = run(replace(options, install=False), False, lambda _warning: None)[SYSTEM_CHANGES]
+            rest = run(replace(options, install=False), False, lambda _warning: None)
+            result.update({SYSTEM_CHANGES: rest[SYSTEM_CHANGES], END_STATE: result[END_STATE] + rest[END_STATE]})
         return result
 
     def _planned_rules(self) -> ServiceRules | None:
@@ -339,6 +341,9 @@ def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
     if module == "node_agent":
         from . import node_agent
         return node_agent.NodeAgentOptions, node_agent.run, ()
+    if module == "host_state":
+        from . import host_state
+        return host_state.HostStateOptions, host_state.run, ()
     from . import commit_guard
     return commit_guard.GuardOptions, commit_guard.run, ()
 

@@ -20,6 +20,7 @@ from ..node_state.from_kernel import KernelState
 from ..reconcile.owner import SERVICE_MODULE, running_owners
 from ..state_dir import APPLIED, PENDING, StateDir
 from ..system.changes import SystemChanges
+from ..system.end_state import ABSENT, PRESENT, ItemKind
 from ..system.system_change import STORED_SERVICES
 
 _FILE = f"{SERVICE_MODULE}.json"
@@ -31,6 +32,8 @@ def forget_services(state_dir: StateDir, changes: SystemChanges, warn: Callable[
     No rule changes. Raises ``StateError``.
     """
     if not (state_dir.exists(APPLIED, _FILE) or state_dir.exists(PENDING, _FILE)):
+        # A later run may find Services to forget. Without a running kube-proxy, it keeps them.
+        changes.leaves(ItemKind.STORED_CONFIGURATION, state_dir.file(APPLIED, _FILE), ABSENT, ABSENT, is_required=False)
         return False
     # In this state, k3s counts only while its kube-proxy runs.
     proxies = running_owners(KernelState(read_only=True), has_services=True)
@@ -50,6 +53,7 @@ def forget_services(state_dir: StateDir, changes: SystemChanges, warn: Callable[
             state_dir.remove(APPLIED, _FILE)
             forget_params(SERVICE_MODULE)
     changes.describe(f"{state_dir.file(APPLIED, _FILE)}: deleted")
+    changes.leaves(ItemKind.STORED_CONFIGURATION, state_dir.file(APPLIED, _FILE), ABSENT, PRESENT)
     changes.list_change(STORED_SERVICES, "", "forgotten, because kube-proxy keeps them")
     warn(f"{reason}. So the node forgets the Services that an earlier run has stored. Only kube-proxy updates and "
          "restores their rules")

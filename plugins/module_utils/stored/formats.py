@@ -99,8 +99,9 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 #: Version 10 adds ``play`` to the pins, and pins ``node_probe_expectations``. An older plan has neither.
 #: Version 11 adds ``host`` to the pins, and ``host_changes`` to the groups. An older plan pins no change of the host.
 #: Version 12 adds ``calico`` to the pins. An older plan pins all objects, also for a host without Services.
+#: Version 13 has ``end_states`` instead of ``host`` in the pins, and adds ``input``. An older plan keeps ``host``.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
-                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict], key="plan_format")
+                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")

@@ -13,6 +13,7 @@ from typing import Any
 
 from ..state_dir import read_text, write_atomically
 from ..stored.format import StateError
+from .end_state import ABSENT, END_STATE, HostItem, ItemKind
 from .system_change import FILE, SYSTEM_CHANGES, UNIT, SystemChange
 
 _MODE = 0o644
@@ -30,11 +31,13 @@ class SystemChanges:
         self.notes: list[str] = []
         self._diffs: list[dict[str, str]] = []
         self._listed: list[SystemChange] = []
+        self._items: list[HostItem] = []
 
     def result(self, with_diff: bool) -> dict[str, Any]:
         """Return the result of the module."""
         result: dict[str, Any] = {"changed": self.changed, "notes": self.notes,
-                                  SYSTEM_CHANGES: [list(change) for change in self._listed]}
+                                  SYSTEM_CHANGES: [list(change) for change in self._listed],
+                                  END_STATE: [list(item) for item in self._items]}
         if with_diff and self._diffs:
             result["diff"] = self._diffs
         return result
@@ -42,6 +45,13 @@ class SystemChanges:
     def list_change(self, kind: str, name: str, detail: str) -> None:
         """Add a change to those that a review shows."""
         self._listed.append(SystemChange(kind, name, detail))
+
+    def leaves(self, kind: ItemKind, name: str, value: str, present: str, is_required: bool = True) -> None:
+        """Add an item to the end state, which a plan pins. Call this also if it needs no change."""
+        self._items.append(HostItem(kind.value, name, value, present, is_required))
+
+    def _leaves_file(self, path: str, text: str | None, present: str | None, is_unit: bool) -> None:
+        self.leaves(ItemKind.UNIT if is_unit else ItemKind.FILE, path, file_value(text), file_value(present))
 
     def _list_file(self, path: str, detail: str, is_unit: bool = False) -> None:
         self.list_change(*((UNIT, os.path.basename(path)) if is_unit else (FILE, path)), detail)
@@ -64,6 +74,10 @@ class SystemChanges:
     def write_own_file(self, path: str, text: str, is_unit: bool = False) -> bool:
         """Write a file that belongs to root, and that all can read. Return whether it has changed."""
         before = read_text(path)
+        self._leaves_file(path, text, before, is_unit)
+        return self._replace_file(path, before, text, is_unit)
+
+    def _replace_file(self, path: str, before: str | None, text: str, is_unit: bool = False) -> bool:
         if before == text and _has_own_permissions(path):
             return False
         self._list_file(path, "created" if before is None else "changed", is_unit)
@@ -83,7 +97,7 @@ class SystemChanges:
         if text == (before or ""):
             return
         if before is None:
-            self.write_own_file(os.path.realpath(path), text)
+            self._replace_file(os.path.realpath(path), None, text)
             return
         self._list_file(os.path.realpath(path), "changed")
         self.record(path, before, text)
@@ -101,16 +115,23 @@ class SystemChanges:
 
     def remove_file(self, path: str, is_unit: bool = False) -> None:
         """Remove a file, if it exists."""
-        if not os.path.lexists(path):
+        before = (read_text(path) or "") if os.path.lexists(path) else None
+        self._leaves_file(path, None, before, is_unit)
+        if before is None:
             return
         self._list_file(path, "removed", is_unit)
-        self.record(path, read_text(path) or "", "")
+        self.record(path, before, "")
         if self.check_mode:
             return
         try:
             os.unlink(path)
         except OSError as error:
             raise StateError(f"{path} cannot be removed: {error.strerror}") from None
+
+
+def file_value(text: str | None) -> str:
+    """Return the value of a file in an end state. ``text``: None if it does not exist."""
+    return ABSENT if text is None else text.encode("utf-8", "replace").decode()
 
 
 def _has_own_permissions(path: str) -> bool:

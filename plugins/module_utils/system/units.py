@@ -13,6 +13,7 @@ from ..netfilter.errors import SilentToolError, ToolError, ToolTimeoutError
 from ..netfilter.kernel.process import find_tool, run_tool
 from ..state_dir import read_text
 from .changes import SystemChanges
+from .end_state import ItemKind
 from .system_change import UNIT
 
 #: systemctl is ended after 20 idle seconds, but systemd gives a service 90 to start or stop. A new call waits for the
@@ -21,6 +22,7 @@ _CALLS = 6
 #: What a review says about a unit, by the command of systemctl.
 _LISTED = {"enable": "enabled", "disable": "disabled", "start": "started", "restart": "started", "stop": "stopped"}
 _RUNNING = ("active", "activating", "reloading")
+_ENABLED, _STARTED = "enabled", "running"
 
 
 def service_manager() -> str:
@@ -48,13 +50,17 @@ class SystemdUnits:
 
     def enable(self, name: str) -> None:
         """Let a unit start at boot."""
-        if not _is_enabled(name):
+        present = state_at_boot(name)
+        self._changes.leaves(ItemKind.UNIT_AT_BOOT, self._path(name), _ENABLED, present)
+        if present != _ENABLED:
             self.change("enable", name)
 
-    def start(self, name: str) -> None:
-        """Start a unit."""
-        if _active_state(name) not in _RUNNING:
-            self.change("start", name)
+    def start(self, name: str, again: bool = False) -> None:
+        """Start a unit. ``again``: also if it runs, because its file has changed."""
+        present = "outdated" if again else state_now(name)
+        self._changes.leaves(ItemKind.UNIT_NOW, self._path(name), _STARTED, present)
+        if present != _STARTED:
+            self.change("restart" if again else "start", name)
 
     def stop(self, name: str) -> None:
         """Stop a unit, and wait until it has ended."""
@@ -64,17 +70,17 @@ class SystemdUnits:
     def remove(self, names: Sequence[str]) -> None:
         """Stop, disable and delete those of these units that are installed."""
         installed = self.installed(names)
-        if not installed:
-            return
         for name in installed:
             self.stop(name)
             if _is_enabled(name):
                 self.change("disable", name)
         # Healing fails if the agent is removed while it runs. systemd lists a failed unit even without its file.
-        self.change("reset-failed", "nodenet-*")
-        for name in installed:
+        if installed:
+            self.change("reset-failed", "nodenet-*")
+        for name in names:
             self._changes.remove_file(self._path(name), is_unit=True)
-        self.change("daemon-reload")
+        if installed:
+            self.change("daemon-reload")
 
     def change(self, *arguments: str) -> None:
         """Run a command of systemctl that changes something."""
@@ -91,6 +97,16 @@ class SystemdUnits:
 
     def _path(self, name: str) -> str:
         return os.path.join(self._directory, name)
+
+
+def state_at_boot(name: str) -> str:
+    """Return the value of ``ItemKind.UNIT_AT_BOOT``. Raises ``NetfilterError``."""
+    return _ENABLED if _is_enabled(name) else "disabled"
+
+
+def state_now(name: str) -> str:
+    """Return the value of ``ItemKind.UNIT_NOW``. Raises ``NetfilterError``."""
+    return _STARTED if _active_state(name) in _RUNNING else "stopped"
 
 
 def _is_enabled(name: str) -> bool:

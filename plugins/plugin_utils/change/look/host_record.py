@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from ansible import context
 from ansible.utils.display import Display
 
+from ....module_utils.system.end_state import HostItem
 from ....module_utils.system.localnet import BEFORE_RULES
 from ....module_utils.system.system_change import SYSTEM_CHANGES, SystemChange
 from ....module_utils.text_enum import TextEnum
@@ -116,6 +117,8 @@ class HostRecord:
     has_wrong_cluster: bool = False
     #: What each step besides the modules changes, as far as ``note_system_changes`` has found it.
     changes_by_step: dict[str, list[Any]] = field(default_factory=dict)
+    #: The state in which each of these steps leaves the host.
+    items_by_step: dict[str, list[Any]] = field(default_factory=dict)
     #: The ``judged_digest`` of the options of each module that the next verdict covers.
     judged: dict[str, str] = field(default_factory=dict)
     #: The same after a verdict has let the host write.
@@ -159,6 +162,11 @@ class HostRecord:
     def system_changes(self) -> list[SystemChange]:
         """The changes of all those steps."""
         return list(dict.fromkeys(SystemChange(*change) for found in self.changes_by_step.values() for change in found))
+
+    @property
+    def end_state(self) -> list[HostItem]:
+        """The items of all those steps."""
+        return [HostItem(*item) for items in self.items_by_step.values() for item in items]
 
     @property
     def review(self) -> str:

@@ -30,7 +30,7 @@ from ...common.runtime.private_names import remove_sent_files, task_of
 from ...common.runtime.python import NEWER_PYTHON, run_on_node
 from ...common.runtime.transfer import remote_state_dir
 from ...common.variables.role_defaults import HOST_DEFAULTS
-from ...common.variables.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables
+from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, STORED_BEFORE, Options, Variables
 from .host_record import STORED, HostRecord, ReviewStage, StepResult, digest_of
 
 #: The steps besides the modules that change rules. Those of ``prepare_node`` have the names of its stages.
@@ -139,6 +139,9 @@ class HostSteps:
             return known
         steps = self._record.steps
         later = steps[steps.index(step) + 1:] if step in steps else []
+        if is_check and step in CALICO_MODULES and AFTER_RULES in self._record.results:
+            # Only the execution that checks the service rules knows whether they need route_localnet.
+            later = [name for name in later if name != AFTER_RULES]
         self._record.results.pop(step, None)
         failure = self._execute({step: options, **self.guesses(later, follows_proxy=step == KUBE_PROXY)}, is_check,
                                 writes=0 if is_check else 1)
@@ -157,6 +160,18 @@ class HostSteps:
     def guard_status(self) -> dict[str, Any]:
         """Return the result of ``commit_guard`` with ``state: gathered``."""
         return self.result(GUARD_STATUS, self._options(GUARD_STATUS, self._variables), is_check=True).result
+
+    def check_aside(self, arguments: Mapping[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
+        """Check some modules that change no rules in one execution, and leave the record as it is.
+
+        ``arguments``: by the name of the module. Returns the result of each.
+        """
+        aside = HostSteps(self._action, self._variables, HostRecord(self._record.host), self._module_options,
+                          self._outlook_request, self._effects_request)
+        failure = aside._execute({module: Options(values, {}) for module, values in arguments.items()}, is_check=True)
+        results = {module: known.result for module, known in aside._record.results.items()}
+        return {module: results.get(module) or failure or {"failed": True, "msg": "its options are invalid"}
+                for module in arguments}
 
     def guesses(self, steps: Sequence[str], follows_proxy: bool = False) -> dict[str, Options]:
         """Return the options of steps, up to one whose options cannot be evaluated yet."""

@@ -157,6 +157,11 @@ class NodeModules:
         """Return whether the run has all modules and steps that the variables give the node."""
         return True
 
+    @property
+    def use_of_node(self) -> int | None:
+        """The number under which a plan has the end state of these steps; None for a role that has only modules."""
+        return 0
+
     def _prepares(self) -> bool:
         return needs_prerequisites(self.variables)
 

@@ -7,18 +7,21 @@ from __future__ import annotations
 
 import json
 from datetime import datetime, timezone
+from functools import partial
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleError
 
+from ....module_utils.system.end_state import ItemKind
 from ...common.report.groups import module_result
 from ...common.report.results import OUTLOOK, recordable
 from ..judge.gate import Gate
 from ..judge.losses import ShownLosses
+from ..pin.enforce import EnforcedPlan
 from ..pin.window import Window
 from ..records.host_changes import HostChanges
 from .modules import Demands, NodeModules, failure_of
-from .system_changes import note_system_changes
+from .system_changes import note_system_changes, present_values
 
 
 class NodePlan(NamedTuple):
@@ -90,10 +93,23 @@ def system_failure(modules: NodeModules, window: Window | None = None) -> dict[s
     """Note the changes besides the rules. Return the result of a failed task if one fails, or was not planned."""
     try:
         note_system_changes(modules)
+        plan = window.plan if window else None
+        return refused_task(_system_problem(modules, plan)) if plan else None
     except AnsibleError as error:
         return {"failed": True, "msg": error.message}
-    plan = window.plan if window else None
-    return refused_task(plan.system_problem(modules.host, modules.record.system_changes)) if plan else None
+
+
+def _system_problem(modules: NodeModules, plan: EnforcedPlan) -> str:
+    record, use = modules.record, modules.use_of_node
+    if use is None:
+        return ""
+    # The reviews of older releases could not show a kernel module that a package brings.
+    brought = {f"{item.kind} {item.name}" for item in record.end_state
+               if item.kind == ItemKind.KERNEL_MODULE and not item.is_required}
+    problem = (plan.end_state_problem(modules.host, use, record.end_state, partial(present_values, modules))
+               or plan.unshown_changes(modules.host, (change for change in record.system_changes
+                                                      if change.title not in brought)))
+    return problem + plan.about_play(modules.host) if problem and not modules.IS_ROLE else problem
 
 
 def plain(value: Any) -> Any:

@@ -19,6 +19,7 @@ from ....module_utils.messages import first_names
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
+from ....module_utils.system.end_state import HostItem
 from ....module_utils.system.system_change import SystemChange
 from ...common.cluster.file import load_items
 from ...common.plan_value import name_of_plan
@@ -30,6 +31,7 @@ from ...common.variables.variable_table import Pin
 from ..journal.written import written_so_far
 from ..judge.losses import ShownLosses, node_traffic
 from ..records.store import ReviewStore
+from .end_state import END_STATES, ReadItems, other_end_state
 from .module_changes import unreviewed
 from .objects import fixed_part, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
@@ -134,8 +136,13 @@ class EnforcedPlan:
         return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *self._older_objects(host, results),
                          *entries, *(text for texts in problems.values() for text in texts)], "; ")
 
-    def system_problem(self, host: str, changes: Iterable[SystemChange]) -> str:
-        """Compare the changes besides the rules with the plan. One that is already made does not count."""
+    def end_state_problem(self, host: str, use: int, items: Iterable[HostItem], read: ReadItems) -> str:
+        """Compare the state in which a run leaves a host besides its rules with the plan. See ``other_end_state``."""
+        pinned = self._pinned(END_STATES, host)
+        return first_of(other_end_state(pinned, use, items, read), "; ") if pinned else ""
+
+    def unshown_changes(self, host: str, changes: Iterable[SystemChange]) -> str:
+        """Compare the changes besides the rules with a plan of format 11 or 12, which has only their names."""
         shown = self._pinned("host", host)
         # A kind without a name stands for packages that were unknown.
         lines = system_lines(change for change in changes

@@ -8,18 +8,17 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
-from ....module_utils.system.system_change import SystemChange
-from ...common.report.system_lines import by_object
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import KUBE_PROXY, Options, role_variables
 from ...common.variables.variable_table import VARIABLES, Pin
 from ..records.host_changes import Pins
+from .end_state import END_STATES
 from .module_changes import fixed_options
 from .window_settings import STORAGE, WindowSettings
 
@@ -55,15 +54,13 @@ def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: M
     return pins
 
 
-def system_pins(changes: Iterable[SystemChange]) -> Pins:
-    """Return the part of the pins that only a review of the whole node has."""
-    return {"host": {change.title: change.detail for change in by_object(changes)}}
-
-
 def joined_pins(earlier: Pins, later: Pins) -> Pins:
     """Return the pins of two roles. ``parts`` has the same number for the modules of one role."""
-    if not earlier or "own_changes" not in later:
+    if not earlier or not later:
         return later or earlier
+    if "own_changes" not in later:
+        states = {**earlier.get(END_STATES, {}), **later.get(END_STATES, {})}
+        return {**later, END_STATES: states} if states else later
     parts = earlier.get("parts") or dict.fromkeys(earlier["options"], 0)
     return {**{name: {**earlier.get(name, {}), **pinned} for name, pinned in {**earlier, **later}.items()},
             "parts": {**parts, **dict.fromkeys(later["options"], max(parts.values()) + 1)},

@@ -20,6 +20,7 @@ from ....module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
 from ...common.cluster.file import load_items
 from ...common.cluster.old_versions import as_version
 from ...common.files import sha256_of, write_private
+from .end_state import END_STATES, has_end_states
 
 PLAN_AGAIN = "make a new plan and review it"
 #: The parts of ``review``, which only a plan for current endpoints has.
@@ -53,7 +54,7 @@ def read_plan(path: str) -> dict[str, Any]:
         if not isinstance(plan.get(key), dict):
             raise StateError(f"{path} is damaged: {key} is {short_repr(plan.get(key))}")
     for part, groups in plan["pins"].items():
-        if not isinstance(groups, list) or not all(map(_is_group_of_pins, groups)):
+        if not _is_part_of_pins(part, groups):
             raise StateError(f"{path} is damaged: pins.{part} is {short_repr(groups)}")
     review = plan.get("review")
     for key, kind in _REVIEW.items() if review is not None else ():
@@ -67,6 +68,12 @@ def snapshot_path(plan: Mapping[str, Any], path: str) -> str:
     planned = str(plan["snapshot"].get("path"))
     beside = Path(path).with_name("snapshots") / Path(planned).name
     return str(beside) if os.path.isfile(beside) else planned
+
+
+def _is_part_of_pins(part: str, groups: Any) -> bool:
+    if not isinstance(groups, list) or not all(map(_is_group_of_pins, groups)):
+        return False
+    return part != END_STATES or all(has_end_states(group["pinned"]) for group in groups)
 
 
 def _is_group_of_pins(group: Any) -> bool:

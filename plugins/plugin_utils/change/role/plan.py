@@ -26,7 +26,8 @@ from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
 from ...common.variables.variable_origin import variables_of_play
 from ..look.node_plan import NodePlan, plain
-from ..pin.pins import pins_of, system_pins
+from ..pin.end_state import end_state_pins
+from ..pin.pins import pins_of
 from ..pin.window import less_protection
 from ..pin.window_settings import with_protections_of_play
 from ..records.host_changes import Pins
@@ -121,6 +122,6 @@ def pins_of_role(role: RoleSteps, plan: NodePlan, is_later_part: bool) -> Pins:
     names = [name for name in variables_of_play(role.variables, task) if name not in ("nodenet_dir", "nodenet_plan")]
     settings = with_protections_of_play(role.window.settings, role.variables, names)
     pins = pins_of(settings, {name: role.options(name) for name in plan.results}, *plan, is_later_part=is_later_part)
-    if role.name == "node":
-        pins = {**pins, **system_pins(role.record.system_changes)}
+    if role.use_of_node is not None:
+        pins = {**pins, **end_state_pins(role.record.end_state, role.use_of_node)}
     return dict(plain({**pins, "play": {"variables": names, "serial": task.get_play().serial}}))

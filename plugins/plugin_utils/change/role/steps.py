@@ -138,6 +138,13 @@ class RoleSteps(NodeModules):
     def _is_whole(self) -> bool:
         return self.name == "node" and self._has_tag("kube_nat") and self._has_tag("calico_nat")
 
+    @property
+    def use_of_node(self) -> int | None:
+        """How often the command has used the role ``node`` on the host, with this use; None in another role."""
+        if self.name != "node":
+            return None
+        return sum(review.rpartition("-")[0].endswith("-node") for review in self.record.reviews)
+
     def _prepares(self) -> bool:
         return BEFORE_RULES in self.record.steps
 

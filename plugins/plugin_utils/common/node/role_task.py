@@ -15,6 +15,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
 from ....module_utils.option_table import given_options
+from ....module_utils.system.end_state import END_STATE
 from ....module_utils.system.system_change import SYSTEM_CHANGES
 from ..host_notes import HostNotes
 from ..report.host_ranges import compact_hosts
@@ -43,7 +44,7 @@ def shown_result(result: Mapping[str, Any], host: str, collects_notes: bool = Fa
 
     ``collects_notes``: the command ends with :func:`take_notes`, which has each note once for all hosts.
     """
-    shown = {key: value for key, value in result.items() if key != SYSTEM_CHANGES}
+    shown = {key: value for key, value in result.items() if key not in (SYSTEM_CHANGES, END_STATE)}
     warnings, notes = shown.pop(WARNINGS, None), shown.pop("notes", None)
     if warnings:
         shown["warnings"] = [*(shown.get("warnings") or ()), *(printable(f"{host}: {text}") for text in warnings)]
