@@ -10,7 +10,7 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import Demands, NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan, plain, system_failure
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import end_state_pins
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import input_pins, pins_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import later_refusals
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
@@ -53,7 +53,7 @@ class ActionModule(Step):
             failure = system_failure(modules)
             plan = plan._replace(outlook=modules.outlook(plan.results, modules.needs_verdict))
             pins = plain({**pins_of(settings, {name: modules.options(name) for name in plan.results}, *plan),
-                          **end_state_pins(modules.record.end_state, 0)})
+                          **input_pins(modules.sent, plan.results), **end_state_pins(modules.record.end_state, 0)})
             plan = plan._replace(results=modules.with_causes(*plan))
         record = with_earlier_runs(modules, plan.record(self.host, modules.gate)._replace(
             pins=pins, system=modules.record.system_changes, has_wrong_cluster=modules.record.has_wrong_cluster))

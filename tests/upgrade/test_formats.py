@@ -66,6 +66,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
+from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state import HostItem, ItemKind
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import end_state_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     FailedAttempt,
@@ -170,6 +172,8 @@ def current_formats(folder):
         TrialSet, EntryTargets, type(entry.expectation), ExpectedTrial, TrialTarget, Tally))
     value = value_of_plan({**json.loads((folder / ".nodenet/plan.json").read_text()), "pins": {}, "hosts": {},
                            "verdict": {"harms": [{"subject": "shop/web", "hosts": ["node1"]}]}})
+    found[formats.PLAN.name].update(keys(end_state_pins([HostItem("sysctl", "", "", "")], 0), ".pinned"))
+    found[formats.PLAN.name].add(f"kinds of items: {', '.join(ItemKind)}")
     found[formats.PLAN_VALUE.name].update(keys(content_of(value)))
     found[formats.OLD_SETTINGS.name].update(keys(saved_settings(StateDir(str(folder / "settings")))))
     (folder / "follow").mkdir()

@@ -138,7 +138,11 @@ def test_a_changed_object_is_named(plan):
     assert problem.startswith("The input has changed since the plan: Service default/web1 is new.")
     assert "Make a new plan" in problem
     other.write_text(json.dumps(cluster(["10.244.1.5", "10.244.2.6"])))
-    assert enforced.input_problem({"path": str(other)}).startswith("The input has changed since the plan. ")
+    problem = enforced.input_problem({"path": str(other)})
+    assert problem.startswith("The input has changed since the plan: Service default/web0 has other endpoints. ")
+    # Only apply knows that variable.
+    assert "nodenet_planned_input" in problem
+    assert "nodenet_planned_input" not in enforced.input_problem({"path": str(other)}, is_role=True)
 
 
 @pytest.mark.parametrize(("module", "entries", "message"), [
@@ -163,7 +167,8 @@ def test_a_module_that_was_switched_on_or_off_is_named(plan):
     ("kube_nat_chains", "planned", {}, ""),
     ("kube_nat_chains", "other", {"masquerade_all": True},
      "kube_nat_chains: kube_nat_masquerade_all has changed since the plan, from not set to true"),
-    ("kube_nat_chains", "other", {}, "kube_nat_chains: expect_plan: the node or the input has changed since the plan"),
+    ("kube_nat_chains", "other", {},
+     "kube_nat_chains: the node's rules have changed since the plan, and the input has not"),
     # A module has nothing to change if the node has the planned state, but also if an option has dropped the change.
     ("floating_ip", "", {}, ""),
     ("floating_ip", "", {"state": "absent"},

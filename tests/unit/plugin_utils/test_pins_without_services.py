@@ -53,7 +53,8 @@ def test_a_plan_of_format_11_pins_all_objects(tmp_path: Path) -> None:
     (PLANNED, ""),
     # The CNI has added a rule for a new pod to a shared chain.
     ({**PLANNED, "plan_sha256": "other"}, ""),
-    ({**PLANNED, "plan_sha256": "other", OWN_SHA256: "other"}, "the node or the input has changed"),
+    ({**PLANNED, "plan_sha256": "other", OWN_SHA256: "other"}, "the node's rules have changed"),
+    ({"plan_sha256": "other", OWN_SHA256: "other", DESIRED_SHA256: "other"}, "the input has changed"),
     # An interrupted run has written the plan.
     ({"plan_sha256": "", DESIRED_SHA256: "rules"}, ""),
     ({"plan_sha256": "", DESIRED_SHA256: "other"}, "no longer gives the planned rules")])

@@ -162,6 +162,10 @@ class NodeModules:
         """The number under which a plan has the end state of these steps; None for a role that has only modules."""
         return 0
 
+    def removal_arguments(self) -> dict[str, dict[str, Any]]:
+        """Return the arguments of each module with which a removal deletes files, units and the agent."""
+        return {}
+
     def _prepares(self) -> bool:
         return needs_prerequisites(self.variables)
 

@@ -18,6 +18,7 @@ from ...common.report.results import OUTLOOK, recordable
 from ..judge.gate import Gate
 from ..judge.losses import ShownLosses
 from ..pin.enforce import EnforcedPlan
+from ..pin.stale import other_writes
 from ..pin.window import Window
 from ..records.host_changes import HostChanges
 from .modules import Demands, NodeModules, failure_of
@@ -61,10 +62,18 @@ def check_node(modules: NodeModules, window: Window, needs_outlook: bool = False
         if result.get("failed"):
             return plan, failure_of(name, result)
         plan.results[name] = result
-    failure = refused_task(window.node_problem(modules.host, plan.results, modules))
+    failure = refused_task(_node_problem(plan, modules, window))
     if not failure and (window.plan or is_summarised):
         failure = system_failure(modules, window)
     return (plan, failure) if failure else _with_outlook(plan, modules, window, needs_outlook, is_summarised)
+
+
+def _node_problem(plan: NodePlan, modules: NodeModules, window: Window) -> str:
+    """Return why a node must not be changed, with the runs that have written on it since its plan."""
+    problem = window.node_problem(modules.host, plan.results, modules)
+    if problem and window.plan and (writes := other_writes(modules.guard_status(), window.plan.created)):
+        return f"{problem}. {writes}"
+    return problem
 
 
 def _with_outlook(plan: NodePlan, modules: NodeModules, window: Window, needs_outlook: bool,

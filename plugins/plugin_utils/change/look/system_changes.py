@@ -16,7 +16,14 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ....module_utils.commands.prepare_node import BR_NETFILTER, MISSING, PrepareOptions, state_after_packages
 from ....module_utils.system.end_state import ABSENT, PRESENT, HostItem, ItemKind, end_state_in, presence
 from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ....module_utils.system.system_change import KERNEL_MODULE, PACKAGE, SystemChange, system_changes_in
+from ....module_utils.system.system_change import (
+    AGENT,
+    FILE,
+    KERNEL_MODULE,
+    PACKAGE,
+    SystemChange,
+    system_changes_in,
+)
 from ...common.report.results import error_of
 from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import task_of
@@ -26,7 +33,7 @@ from .modules import NodeModules
 
 #: The steps that make such changes, and what messages call them.
 SYSTEM_STEPS = {BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet", PERSISTENCE: "persistence"}
-_HOST_STATE = "host_state"
+_HOST_STATE, _REMOVAL = "host_state", "removal"
 
 
 def note_system_changes(modules: NodeModules) -> None:
@@ -49,6 +56,17 @@ def note_system_changes(modules: NodeModules) -> None:
             of_packages = _state_of_packages(prepare, result[MISSING], packages, items)
             changes, items = [*packages, *changes, *_brought_modules(of_packages)], [*of_packages, *items]
         record.changes_by_step[step], record.items_by_step[step] = changes, items
+    if _REMOVAL not in record.changes_by_step and (arguments := modules.removal_arguments()):
+        record.changes_by_step[_REMOVAL] = [change for module, result in modules.steps.check_aside(arguments).items()
+                                            for change in _deletions(module, result)]
+
+
+def _deletions(module: str, result: Mapping[str, Any]) -> list[SystemChange]:
+    """Return what a module of a removal deletes. Its own task reports an error, after the rules are gone."""
+    if error := error_of(result):
+        return [SystemChange(AGENT if module == "persist_rules" else FILE, "",
+                             f"unknown, and the removal may fail: {error}")]
+    return system_changes_in(result)
 
 
 def present_values(modules: NodeModules, wanted: Sequence[tuple[str, str]]) -> dict[tuple[str, str], str]:

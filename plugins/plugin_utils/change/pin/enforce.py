@@ -33,9 +33,10 @@ from ..judge.losses import ShownLosses, node_traffic
 from ..records.store import ReviewStore
 from .end_state import END_STATES, ReadItems, other_end_state
 from .module_changes import unreviewed
-from .objects import fixed_part, unreviewed_objects
+from .objects import fixed_part, other_objects, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
 from .plan_file import PLAN_AGAIN, is_planned_input, read_plan, snapshot_path
+from .stale import about_version, stale_cause
 from .window_settings import WindowSettings
 
 _Results = Mapping[str, Mapping[str, Any]]
@@ -45,6 +46,8 @@ class CheckedModules(Protocol):
     """The modules of one host after their check. A comparison asks them why they differ from the plan."""
 
     IS_ROLE: bool
+    #: The arguments that each module has got on the node.
+    sent: dict[str, Mapping[str, Any]]
 
     def options(self, module: str) -> Options:
         """Return the options that the variables give a module."""
@@ -74,7 +77,12 @@ class EnforcedPlan:
         """Whether all hosts of the plan had the same cluster."""
         return bool(self._plan["snapshot"].get("sha256"))
 
-    def input_problem(self, snapshot: Mapping[str, Any]) -> str:
+    @property
+    def created(self) -> Any:
+        """When the plan was made."""
+        return self._plan.get("created")
+
+    def input_problem(self, snapshot: Mapping[str, Any], is_role: bool = False) -> str:
         """Compare the result of ``cluster_snapshot`` with the input of the plan."""
         path = snapshot.get("path", "")
         if self._review:
@@ -84,20 +92,22 @@ class EnforcedPlan:
         if is_planned_input(self._plan, path):
             return ""
         objects = self._changed_objects(path)
+        of_apply = "" if is_role else ", or apply the planned input with nodenet_planned_input"
         return (f"The input has changed since the plan{objects and ': '}{objects}. {self._name} was created at "
                 f"{self._plan.get('created')} from {self._plan['snapshot'].get('sha256') or 'no snapshot'}, but the "
                 f"input is now {snapshot.get('sha256') or 'no snapshot'}. {written_so_far()}. "
                 f"{PLAN_AGAIN.capitalize()}. If endpoints keep changing, plan and apply with "
-                "nodenet_current_endpoints, or apply the planned input with nodenet_planned_input")
+                f"nodenet_current_endpoints{of_apply}")
 
     def _changed_objects(self, path: str) -> str:
-        """Return what differs besides endpoints and Nodes; empty if the snapshot of the plan is gone."""
+        """Return the objects that differ; empty if the snapshot of the plan is gone."""
         paths = [str(self._plan["snapshot"].get("path")), path]
         # An older release has kept fewer fields.
         if self._plan["snapshot"].get("format") == CLUSTER_SNAPSHOT.version and all(map(os.path.isfile, paths)):
             with suppress(ClusterFileError, StateError, OSError):
-                return first_of(unreviewed_objects(*(fixed_part(load_items(file), MODULE_ORDER) for file in paths)),
-                                "; ")
+                old, new = map(load_items, paths)
+                fixed = unreviewed_objects(fixed_part(old, MODULE_ORDER), fixed_part(new, MODULE_ORDER))
+                return first_of(fixed, "; ") or first_of(other_objects(old, new), "; ")
         return ""
 
     def weaker_settings(self, host: str, settings: WindowSettings, hosts: int) -> Iterator[str]:
@@ -194,7 +204,29 @@ class EnforcedPlan:
             causes = self._changed_options(host, module, modules)
             yield from causes
             if current and not causes:
-                yield f"{module}: expect_plan: the node or the input has changed since the plan"
+                detected = dict(mapping_in(self._pinned("input", host) or {}, module).get("detected", ()))
+                cause = stale_cause(self._has_same_input(host, module, result, modules), detected, result)
+                yield f"{module}: {cause}{about_version(self._plan)}"
+
+    def _has_same_input(self, host: str, module: str, result: Mapping[str, Any],
+                        modules: CheckedModules) -> bool | None:
+        """Return whether a module with the planned options also has the planned objects; None if that is unknown."""
+        rules = mapping_in(self._pinned("calico", host) or {}, module).get("rules")
+        if rules and result.get(DESIRED_SHA256):
+            return bool(rules == result[DESIRED_SHA256])
+        options = modules.options(module)
+        if self._pinned("options", host) is None:
+            return None
+        if not options.values.get("cluster"):
+            return True
+        # A file on the node has no checksum.
+        if not (current := modules.sent[module].get("cluster_sha256")):
+            return None
+        if self.has_snapshot and self.pins_objects(host) and options.variables.get("cluster") == "node_cluster":
+            # ``input_problem`` has compared it.
+            return True
+        planned = mapping_in(self._pinned("input", host) or {}, module).get("cluster")
+        return bool(planned == current) if planned else None
 
     def _changed_options(self, host: str, module: str, modules: CheckedModules) -> list[str]:
         options = (self._pinned("options", host) or {}).get(module)

@@ -53,6 +53,20 @@ def unreviewed_objects(reviewed: Mapping[str, Any], current: Mapping[str, Any]) 
             yield f"{name}: targetPort was {', '.join(map(str, known))}, is {', '.join(map(str, ports))}"
 
 
+def other_objects(reviewed: Sequence[Any], current: Sequence[Any]) -> Iterator[str]:
+    """Yield each object that differs between two snapshots, if no fixed part does. That is mostly endpoints."""
+    old, new = ({(item["kind"], item["metadata"].get("namespace") or "", item["metadata"].get("name") or ""): item
+                 for item in items} for items in (reviewed, current))
+    for key in sorted(key for key in {*old, *new} if old.get(key) != new.get(key)):
+        kind, namespace, name = key
+        meta = (new.get(key) or old[key])["metadata"]
+        if kind == "EndpointSlice" and (service := mapping_in(meta, "labels").get(SERVICE_LABEL)):
+            yield f"{_title('Service', {**meta, 'name': service})} has other endpoints"
+        else:
+            change = "is new" if key not in old else "has changed" if key in new else "was deleted"
+            yield f"{kind} {namespace}{namespace and '/'}{name} {change}"
+
+
 def _title(kind: str, meta: Mapping[str, Any]) -> str:
     namespace = f"{meta.get('namespace') or 'default'}/" if kind in ("Service", "ConfigMap") else ""
     return f"{kind} {namespace}{meta['name']}"

@@ -54,6 +54,18 @@ def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: M
     return pins
 
 
+def input_pins(sent: Mapping[str, Mapping[str, Any]], results: Mapping[str, Mapping[str, Any]]) -> Pins:
+    """Return the part of the pins that only explains a refusal. ``sent``: the arguments of each module."""
+    return {"input": {module: {"cluster": sent.get(module, {}).get("cluster_sha256") or "",
+                               "detected": [[*pair] for pair in detected_values(result).items()]}
+                      for module, result in results.items()}}
+
+
+def detected_values(result: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that a module has detected on the node. A long value becomes its checksum."""
+    return {name: _short(detected["value"]) for name, detected in (result.get("detected") or {}).items()}
+
+
 def joined_pins(earlier: Pins, later: Pins) -> Pins:
     """Return the pins of two roles. ``parts`` has the same number for the modules of one role."""
     if not earlier or not later:

@@ -27,7 +27,7 @@ from ...common.runtime.templating import evaluate
 from ...common.variables.variable_origin import variables_of_play
 from ..look.node_plan import NodePlan, plain
 from ..pin.end_state import end_state_pins
-from ..pin.pins import pins_of
+from ..pin.pins import input_pins, pins_of
 from ..pin.window import less_protection
 from ..pin.window_settings import with_protections_of_play
 from ..records.host_changes import Pins
@@ -89,7 +89,7 @@ def pin_problem(role: RoleSteps) -> str:
         return less_protection(weaker)
     # If the plan has no snapshot or the host has no node_cluster, only the hashes of the node's changes are compared.
     if plan.has_snapshot and plan.pins_objects(role.host) and (cluster := _node_cluster(role)):
-        return plan.input_problem(cluster[1]._asdict())
+        return plan.input_problem(cluster[1]._asdict(), is_role=True)
     return ""
 
 
@@ -124,4 +124,5 @@ def pins_of_role(role: RoleSteps, plan: NodePlan, is_later_part: bool) -> Pins:
     pins = pins_of(settings, {name: role.options(name) for name in plan.results}, *plan, is_later_part=is_later_part)
     if role.use_of_node is not None:
         pins = {**pins, **end_state_pins(role.record.end_state, role.use_of_node)}
-    return dict(plain({**pins, "play": {"variables": names, "serial": task.get_play().serial}}))
+    return dict(plain({**pins, **input_pins(role.sent, plan.results),
+                       "play": {"variables": names, "serial": task.get_play().serial}}))

@@ -15,12 +15,13 @@ import ansible.constants as C
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.files import once_per_run
+from ...common.node.role_arguments import persist_arguments, prepare_arguments
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.inner_action import module_defaults
 from ...common.runtime.private_names import inherited_tags, task_of
 from ...common.variables.evaluated_once import HAS_LOOK
 from ...common.variables.resolver import resolve
-from ...common.variables.role_defaults import ROLE_DEFAULTS
+from ...common.variables.role_defaults import HOST_DEFAULTS, ROLE_DEFAULTS
 from ...common.variables.settings import CALICO_MODULES, KUBE_PROXY, Options, Variables, is_switched_on
 from ...common.variables.variable_origin import is_set_beside_inventory
 from ..look.host_record import HostRecord, ReviewStage
@@ -156,9 +157,23 @@ class RoleSteps(NodeModules):
         if self.name != "node":
             return modules
         # The entry point ``review`` stands for the whole role in a later play.
-        is_whole = self.variables.is_on("node_rules_follow") or self.is_review_only
+        is_whole = not self.is_removal and (self.variables.is_on("node_rules_follow") or self.is_review_only)
         return steps_of_node(self.variables, modules, prepares=is_whole and self._has_tag("prerequisites"),
                              persists=is_whole and self._has_tag("persistence"))
+
+    def removal_arguments(self) -> dict[str, dict[str, Any]]:
+        """Return the arguments of the tasks in ``remove.yml`` that follow the rules, as far as tags select them."""
+        if not self.is_removal:
+            return {}
+        variables, arguments = self.variables.of_values({**HOST_DEFAULTS, **self.variables.raw}), {}
+        if self._has_tag("persistence"):
+            given = {option: variables.read(f"persistence_{option}") for option in ("units", "unit_dir")}
+            arguments["persist_rules"] = persist_arguments(
+                {**given, "state": "absent", "state_dir": variables.read("node_state_dir")}, variables, of_node=False)
+        if self._has_tag("prerequisites"):
+            given = {option: variables.read(f"prerequisites_{option}") for option in ("sysctl_file", "modules_file")}
+            arguments["prepare_node"] = prepare_arguments({**given, "state": "absent"}, variables, of_role=False)
+        return arguments
 
     def _has_tag(self, tag: str) -> bool:
         """Return whether Ansible would run a task with this tag in the place of this task."""

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 import random
 import re
 from contextlib import ExitStack
@@ -84,8 +83,8 @@ class Machine:
         assert not titles or "1 to change" in run.stdout
         return f"reports/{way}.json", titles
 
-    def write(self, way, plan):
-        return self.fleet.run("metal.nodenet.apply" if way == "plan" else "site.yml", nodenet_plan=plan)
+    def write(self, way, plan, **variables):
+        return self.fleet.run("metal.nodenet.apply" if way == "plan" else "site.yml", nodenet_plan=plan, **variables)
 
 
 @pytest.fixture
@@ -121,15 +120,29 @@ def test_a_pin_covers_the_changes_of_the_host(machine, way):
     plan, shown = machine.review(way)
     assert shown == {"rules"}
     assert "calico" not in (machine.fleet.folder / f"reports/{way}.md").read_text()
-    machine.shell(DRIFT["IPv6 forwarding"])
+    reviewed = machine.state()
+    machine.shell("; ".join(DRIFT[name] for name in ("IPv6 forwarding", "edited file", "edited unit", "disabled unit",
+                                                     "stopped unit", "upgrade")))
     before = machine.state()
-    machine.write(way, plan).failed("did not show these changes of the host: sysctl")
+    machine.write(way, plan, persistence_heal_interval=60, prerequisites_ipv6_forwarding=False).failed(
+        '"OnActiveSec=3600s"', '"OnActiveSec=60s"', "sysctl net.ipv6.conf.all.forwarding was planned as 1")
+    machine.write(way, plan, persistence_units="never").failed("nodenet-restore.service", "does not manage it")
     assert machine.state() == before
 
-    older = machine.fleet.read(plan)
-    del older["pins"]["host"]
-    (machine.fleet.folder / plan).write_text(json.dumps({**older, "plan_format": 10}))
     machine.write(way, plan).ok()
+    assert {**machine.state(), "rules": ""} == {**reviewed, "rules": ""}
+    # The host has the planned state, so the run need not look after it.
+    machine.write(way, plan, node_prerequisites=False, persistence_units="never").ok()
+
+
+def test_the_summary_of_a_removal_lists_what_it_deletes(machine):
+    machine.write("review", machine.review("review")[0]).ok()
+    machine.shell(f"{DRIFT['forwarding']}; {DRIFT['upgrade']}")
+    run = machine.fleet.playbook("remove", node_refuse=["losses"], nodenet_accept="*").ok()
+    listed = " ".join(re.findall(r"(?m)^ +~ (.*)", run.stdout))
+    assert f"file {SYSCTL_FILE}: removed" in listed and "node agent: removed" in listed
+    assert "unit nodenet-heal.timer: stopped, disabled, removed" in listed
+    assert "installed" not in listed and "sysctl net" not in listed
 
 
 @pytest.fixture

@@ -1,0 +1,92 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A pinned run repairs a sysctl that an earlier task resets, as in 0.11.0. Plans of older releases pin as before."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+from support.harness.commits import cached_collections
+from support.harness.fleet import TOP, Fleet, cluster
+from support.harness.node import node
+
+pytestmark = [pytest.mark.slow, pytest.mark.play]
+
+RELEASE_0_11, RELEASE_0_12 = "e9595892", "9a0e7121"
+PLAN = "reports/review.json"
+
+
+class HardenedSite:
+    """One node. Before the role, a task switches forwarding off. Check mode skips it, so no review shows that."""
+
+    def __init__(self, folder, network):
+        self.node, self.services = network, 0
+        self.fleet = Fleet(folder, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
+                           node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
+                           prerequisites_sysctl_file=str(folder / "sysctl.conf"), persistence_units="never",
+                           prerequisites_modules_file=str(folder / "modules.conf"))
+        self.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"],
+                                       "pre_tasks": [{"command": "sysctl -w net.ipv4.ip_forward=0"}]}])
+
+    def add_service(self):
+        self.services += 1
+        self.fleet.write("cluster.json", cluster(["10.244.1.5"], self.services, ["node1"]))
+
+    def run_release(self, release, *options):
+        if subprocess.call(["git", "-C", TOP, "cat-file", "-e", release], stderr=subprocess.DEVNULL):
+            pytest.skip(f"this clone lacks the commit {release}")
+        done = subprocess.run(
+            [sys.executable, "-m", "ansible", "playbook", "-i", "inventory.yml", "site.yml", *options],
+            cwd=self.fleet.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            env={**os.environ, "ANSIBLE_PIPELINING": "True",
+                 "ANSIBLE_COLLECTIONS_PATH": f"{cached_collections(release)}:{sys.prefix}/collections"},
+            text=True, check=False)
+        assert done.returncode == 0, done.stdout
+
+    def has_services_and_forwards(self):
+        return (f"default/web{self.services - 1}" in json.dumps(self.fleet.saves())
+                and self.node.exec("sysctl", "-n", "net.ipv4.ip_forward").strip() == "1")
+
+
+@pytest.fixture
+def site(tmp_path):
+    with node() as network:
+        site = HardenedSite(tmp_path, network)
+        site.add_service()
+        site.fleet.run("site.yml").ok()
+        site.add_service()
+        yield site
+
+
+@pytest.mark.ci
+def test_a_pinned_run_repairs_what_a_hardening_task_has_reset(site):
+    site.fleet.run("site.yml", "--check").ok()
+    assert [group["host_changes"] for group in site.fleet.read(PLAN)["groups"]] == [[]]
+    site.fleet.run("site.yml", nodenet_plan=PLAN, node_probe_expectations=True).ok()
+    assert site.has_services_and_forwards()
+    assert "net.ipv4.ip_forward" in (site.fleet.folder / "reports/result.md").read_text()
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True], ids=["written by 0.11.0", "written after an upgrade"])
+def test_so_does_one_with_a_plan_of_0_11(site, is_upgraded):
+    site.run_release(RELEASE_0_11, "--check")
+    assert site.fleet.read(PLAN)["plan_format"] == 10
+    if is_upgraded:
+        site.fleet.run("site.yml", nodenet_plan=PLAN).ok()
+    else:
+        site.run_release(RELEASE_0_11, "-e", f"nodenet_plan={PLAN}")
+    assert site.has_services_and_forwards()
+
+
+def test_a_plan_of_0_12_allows_only_the_changes_that_it_names(site):
+    site.run_release(RELEASE_0_12, "--check")
+    site.fleet.run("site.yml", nodenet_plan=PLAN).failed("did not show these changes of the host: sysctl")
+    # This review has the sysctl, because the refused run has left it off.
+    site.run_release(RELEASE_0_12, "--check")
+    site.fleet.run("site.yml", nodenet_plan=PLAN).ok()
+    assert site.has_services_and_forwards()
