@@ -162,7 +162,7 @@ def state_after_packages(options: PrepareOptions) -> list[HostItem]:
     for sysctl in _BRIDGE_CALLS if options.bridge_nf_call else ():
         items += [(ItemKind.SYSCTL, sysctl.name, sysctl.value, ABSENT),
                   (ItemKind.SAVED_SYSCTL, f"{sysctl.name} in {options.sysctl_file}", sysctl.value, ABSENT)]
-    return [HostItem(kind.value, *values, is_required=False) for kind, *values in items]
+    return [HostItem(kind.value, name, value, present, is_required=False) for kind, name, value, present in items]
 
 
 def _can_load(module: str) -> bool:
