@@ -166,10 +166,12 @@ class HostSteps:
 
         ``arguments``: by the name of the module. Returns the result of each.
         """
-        aside = HostSteps(self._action, self._variables, HostRecord(self._record.host), self._module_options,
-                          self._outlook_request, self._effects_request)
-        failure = aside._execute({module: Options(values, {}) for module, values in arguments.items()}, is_check=True)
-        results = {module: known.result for module, known in aside._record.results.items()}
+        record, self._record = self._record, HostRecord(self._record.host)
+        try:
+            failure = self._execute({module: Options(values, {}) for module, values in arguments.items()}, True)
+            results = {module: known.result for module, known in self._record.results.items()}
+        finally:
+            self._record = record
         return {module: results.get(module) or failure or {"failed": True, "msg": "its options are invalid"}
                 for module in arguments}
 

@@ -136,7 +136,7 @@ def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fle
     fleet.playbook("plan").ok()
     fleet.nodes["node2"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
     before = fleet.saves()
-    fleet.playbook("apply", **PLAN).failed("expect_plan", "node2: not as planned")
+    fleet.playbook("apply", **PLAN).failed("the input has not", "node2: not as planned")
     assert fleet.saves() == before
 
 

@@ -64,4 +64,4 @@ def test_a_change_in_the_tables_of_felix_is_planned_refused_and_rolled_back(flee
     one.exec("nft", "delete chain ip calico filter-cali-pi-new")
     assert (blocks(one), foreign_blocks(one)) == (before, foreign)
     one.exec("nft", "flush chain ip calico nat-cali-fip-snat")
-    fleet.playbook("apply", **variables, **PLAN).failed("floating_ip: expect_plan")
+    fleet.playbook("apply", **variables, **PLAN).failed("floating_ip: the node's rules have changed")
