@@ -374,7 +374,7 @@
   tests: tests/integration/change/window/test_protections.py
   test: test_the_role_writes_only_its_plan
   file: plugins/plugin_utils/change/look/node_plan.py
-  old: "refused_task(window.node_problem(modules.host, plan.results, modules))"
+  old: "refused_task(_node_problem(plan, modules, window))"
   new: "None"
 - what: An exact name accepts other connections of its subject
   tests: tests/unit/plugin_utils/test_accepted_names.py
