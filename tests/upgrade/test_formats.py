@@ -68,12 +68,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import Sta
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state import HostItem, ItemKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import end_state_pins
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import UndoCommand
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     FailedAttempt,
     note_attempt,
     save_last_run,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved.content import SavedGuard, SavedResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import trial_data
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import WORKLOAD_FIELDS
@@ -166,6 +168,8 @@ def current_formats(folder):
     entry = EntryTargets(read_expectation("entry", {"from": "pods", "to": "shop/db"}))
     sender = SenderTrials(SenderKind.WRITER, "node1", TrialSet(1, [entry], [trial]))
     found[formats.WRITE_RESULT.name].update(keys(trial_data([sender]), ".trials"))
+    found[formats.WRITE_RESULT.name].update(f"{kind.__name__}: {' '.join(kind.__annotations__)}" for kind in (
+        SavedResult, SavedGuard, UndoCommand))
     own = own_trials.OwnTrials("run", "node1", {}, sender.order, [0])
     found[formats.OWN_TRIALS.name].update(keys(formats.OWN_TRIALS.stamp(own.as_data())))
     found[formats.OWN_TRIALS.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (

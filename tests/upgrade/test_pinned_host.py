@@ -6,13 +6,10 @@
 from __future__ import annotations
 
 import json
-import os
-import subprocess
-import sys
 
 import pytest
-from support.harness.commits import cached_collections
-from support.harness.fleet import TOP, Fleet, cluster
+from support.harness.commits import run_release
+from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 
 pytestmark = [pytest.mark.slow, pytest.mark.play]
@@ -38,15 +35,7 @@ class HardenedSite:
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], self.services, ["node1"]))
 
     def run_release(self, release, *options):
-        if subprocess.call(["git", "-C", TOP, "cat-file", "-e", release], stderr=subprocess.DEVNULL):
-            pytest.skip(f"this clone lacks the commit {release}")
-        done = subprocess.run(
-            [sys.executable, "-m", "ansible", "playbook", "-i", "inventory.yml", "site.yml", *options],
-            cwd=self.fleet.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            env={**os.environ, "ANSIBLE_PIPELINING": "True",
-                 "ANSIBLE_COLLECTIONS_PATH": f"{cached_collections(release)}:{sys.prefix}/collections"},
-            text=True, check=False)
-        assert done.returncode == 0, done.stdout
+        run_release(release, self.fleet.folder, "site.yml", *options).ok()
 
     def has_services_and_forwards(self):
         return (f"default/web{self.services - 1}" in json.dumps(self.fleet.saves())
@@ -70,6 +59,7 @@ def test_a_pinned_run_repairs_what_a_hardening_task_has_reset(site):
     site.fleet.run("site.yml", nodenet_plan=PLAN, node_probe_expectations=True).ok()
     assert site.has_services_and_forwards()
     assert "net.ipv4.ip_forward" in (site.fleet.folder / "reports/result.md").read_text()
+    assert any("ip_forward: 0" in line for line in site.fleet.read("reports/result.json")["host_changes"])
 
 
 @pytest.mark.parametrize("is_upgraded", [False, True], ids=["written by 0.11.0", "written after an upgrade"])

@@ -110,12 +110,13 @@ LAST_RUN = Format("last run")
 FAILED_ATTEMPTS = Format("failed attempts")
 #: Version 2 adds ``command``, ``started``, ``guards`` and ``notes``, and ``ended`` is null while the command runs.
 #: Version 3 adds ``controller``, ``state_dir`` and ``python`` to the guards. In older files they are unknown.
-#: Version 4 adds ``id``, ``undo``, ``undone`` and ``earlier``. An older file has no id, and includes no other result.
+#: Version 4 adds ``id``, ``undo``, ``earlier`` and more fields of ``SavedResult``. That class derives from the outcomes
+#: of an older file what is still open.
 WRITE_RESULT = Format("result of a write", [
     lambda old: {**old, "command": None, "started": None, "guards": None, "notes": []},
     lambda old: {**old, "guards": old["guards"] and [
         {**guard, "controller": "", "state_dir": None, "python": None} for guard in old["guards"]]},
-    lambda old: {**old, "id": None, "undo": None, "undone": [], "earlier": []},
+    lambda old: {**old, "id": None, "undo": None, "earlier": []},
 ], key="result_format")
 UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.

@@ -296,3 +296,18 @@ def test_an_own_result_stays_while_its_run_can_be_undone(directory, monkeypatch)
         directory.write(["b"] if day else HOSTS)
     days = sorted(int(path.name[13:15]) for path in directory.folder.glob("runs/*.md"))
     assert days == [1, *range(6, 26)]
+
+
+@pytest.mark.parametrize("version", [1, 3])
+def test_the_unfinished_window_of_an_older_release_stays(directory, version):
+    hosts = {"a": {"result": "changed", "details": ""}, "b": {"result": "rolled back", "details": "a probe has failed"}}
+    old = {"result_format": version, "ended": DEADLINE, "complete": False, "run_ids": ["old"], "hosts": hosts,
+           "expectations": [], "trials": [], "advice": []}
+    if version > 1:
+        old |= {"command": "role", "started": DEADLINE, "guards": [], "notes": []}
+    (directory.folder / "result.json").write_text(json.dumps(old))
+    for _repeated in range(2):
+        directory.names.append("job")
+        directory.mistyped_write()
+        text = (directory.folder / "result.md").read_text()
+        assert "a probe has failed" in text and "nodenet_rollback_run=old --limit a" in text

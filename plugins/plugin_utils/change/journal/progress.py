@@ -206,14 +206,14 @@ class HostProgress:
         changed.update(*(turn.rule_modules for turn in self.turns))
         return ", ".join(module for module in MODULE_ORDER if module in changed)
 
-    def kept_system(self) -> list[Sequence[str]]:
-        """Return each ``SystemChange`` that the node keeps."""
-        return [*(change for turn in self.turns if turn.member.is_confirmed for change in turn.member.turn.system),
-                *self.system]
+    def kept_system(self) -> list[SystemChange]:
+        """Return what the node keeps besides its rules."""
+        of_turns = [change for turn in self.turns if turn.member.is_confirmed for change in turn.member.turn.system]
+        return list(map(SystemChange._make, [*of_turns, *self.system]))
 
     def kept(self) -> Outcome:
         """Return what the node keeps of the command."""
-        system = short_text(map(SystemChange._make, self.kept_system()))
+        system = short_text(self.kept_system())
         rules = self.rule_modules()
         if rules or system:
             return Outcome(outcomes.CHANGED, "; ".join(filter(None, [rules or "no rules", system])))

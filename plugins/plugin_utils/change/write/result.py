@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -24,6 +25,7 @@ from ....module_utils.agent.commit_confirm.guard import format_time
 from ....module_utils.messages import first_names
 from ....module_utils.stored.format import StateError
 from ...common.report.host_ranges import compact_hosts
+from ...common.report.system_lines import system_lines
 from ...common.runtime.awx import is_awx_job
 from ...common.runtime.running_playbook import RunState
 from ...common.runtime.task_result import masked
@@ -122,9 +124,18 @@ def own_result(result: CommandResult) -> SavedResult:
         id=begin.result_id, command=begin.command, started=format_time(begin.time),
         ended=format_time(now) if result.is_ended else None, saved=now, complete=result.is_complete,
         reason=masked(result.reason), inventory=begin.inventory, run_ids=run_ids, hosts=hosts,
-        notes=list(map(masked, result.notes)), advice=list(_advice(result)), guards=own_guards(result),
-        unfinished=unfinished_hosts(hosts, run_ids), undo=all_undo_commands(result),
+        host_changes=_host_changes(result), notes=list(map(masked, result.notes)), advice=list(_advice(result)),
+        guards=own_guards(result), unfinished=unfinished_hosts(hosts, run_ids), undo=all_undo_commands(result),
         undone=sorted({host.undone.run_id for host in result.hosts.values() if host.undone}))
+
+
+def _host_changes(result: CommandResult) -> list[str]:
+    """Return what the table shortens. In a pinned run, that includes the drift that the run has repaired."""
+    hosts_by_line = defaultdict(list)
+    for name, host in sorted(result.hosts.items()):
+        for title, detail in system_lines(host.kept_system()):
+            hosts_by_line[f"{title}: {detail}"].append(name)
+    return [masked(f"{compact_hosts(hosts)}: {line}") for line, hosts in hosts_by_line.items()]
 
 
 def _stranded(result: CommandResult) -> list[str]:

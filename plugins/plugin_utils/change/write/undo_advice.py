@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from ....module_utils.system.system_change import SystemChange
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.system_lines import short_text
 from ...common.report.values import first_of
@@ -121,5 +120,5 @@ def _not_undone(host: HostProgress) -> Iterator[str]:
     turns_with_last = next((count for count, turn in enumerate(host.turns, 1) if turn is last), 0)
     yield from dict.fromkeys(f"{module} without a guard" for module, turns_before in host.unguarded_rules
                              if module not in undone or turns_before < turns_with_last)
-    if system := short_text(map(SystemChange._make, host.kept_system())):
+    if system := short_text(host.kept_system()):
         yield system

@@ -77,7 +77,8 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
 
     applied = fleet.playbook("apply", **PLAN).ok()
     assert applied.changed("node1") and applied.changed("node2")
-    assert "\n2 nodes: 2 changed\n\nTo undo this run: " in applied.stdout.rpartition("PLAY RECAP")[2]
+    for text in ("\n2 nodes: 2 changed\n\nBefore this run, node[1-2] had no rules.", "\nTo undo this run: "):
+        assert text in applied.stdout.rpartition("PLAY RECAP")[2]
     text = fleet.nodes["node1"].save("ipv4")
     for part in ("KUBE-SVC-", "cali-nat-outgoing", "cali-cidr-block"):
         assert part in text

@@ -44,6 +44,8 @@ class SavedResult:
     inventory: Sequence[str] = ()
     run_ids: Sequence[str] = ()
     hosts: Mapping[str, Outcome] = field(default_factory=dict)
+    #: One line for each change besides the rules that hosts keep.
+    host_changes: Sequence[str] = ()
     notes: Sequence[str] = ()
     advice: Sequence[str] = ()
     expectations: Sequence[str] = ()

@@ -36,6 +36,7 @@ def result_markdown(result: SavedResult, steps: Sequence[str]) -> str:
     lines += ["", *_table(result), *section("Next steps", code_block("text", steps) if steps else [])]
     for saved in result.earlier:
         lines += _earlier_section(saved, result)
+    lines += section("Changes besides the rules", bullets(result.host_changes))
     lines += section("Expectations", bullets(result.expectations))
     # The broken ones must not be cut off.
     trials = [[trial["connection"], *(_tally_text(trial[phase]) for phase in ("before", "after", "again"))]
