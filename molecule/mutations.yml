@@ -434,14 +434,14 @@
   tests: tests/unit/plugin_utils/test_journal.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
   file: plugins/plugin_utils/change/journal/permission.py
-  old: "if stop := first_stop(entries):"
+  old: "if stop := stop_of(entries, host):"
   new: "if stop := {}:"
 - what: "Journal: a host is confirmed although another one of its batch has failed"
   tests: tests/unit/plugin_utils/test_journal.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
   file: plugins/plugin_utils/change/journal/permission.py
-  old: "and not other.is_checked)]"
-  new: "and not member.is_checked)]"
+  old: "else other.is_checked)]"
+  new: "else member.is_checked)]"
 - what: "Pin: a write may have less protection than its plan"
   tests: tests/unit/plugin_utils/test_resolver.py
   test: test_a_plan_pins_each_protection

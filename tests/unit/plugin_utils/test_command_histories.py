@@ -202,7 +202,7 @@ class Directory:
         listed = {(undo["run_id"], host) for result in (saved, *saved["earlier"]) for undo in result["undo"]
                   for host in undo["hosts"]}
         commands = [(*_run_and_hosts(command), unless) for unless, command in re.findall(
-            r"(?:unless run (\S+) was confirmed there: )?(ansible-playbook .*)", text)]
+            r"(?:unless run (.+) was confirmed there: )?(ansible-playbook .*)", text)]
         for host, node in self.nodes.items():
             for run in node.undoable():
                 assert (run, host) in listed and (self.folder / f"runs/result-{run}.md").exists(), context
@@ -216,7 +216,7 @@ class Directory:
         """In their order, the commands undo all that can be undone, and none is refused."""
         nodes = deepcopy(self.nodes)
         for run, hosts, unless in commands:
-            if any(nodes[host].last_change == unless != "" for host in hosts):
+            if any(nodes[host].last_change in unless.split() for host in hosts):
                 continue
             _fleet, choices = choose({host: nodes[host] for host in hosts}, run)
             for host, choice in choices.items():

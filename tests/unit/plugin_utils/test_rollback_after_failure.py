@@ -10,8 +10,8 @@ import time
 from types import SimpleNamespace
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import NEWEST
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
-    NEWEST,
     FailedAttempt,
     note_attempt,
 )
@@ -37,7 +37,7 @@ def roll_back(plugin, monkeypatch, tmp_path):
     run_id = time.strftime("%Y%m%dT%H%M%SZ-000001", time.gmtime(now - AGE))
     status = {"runs": [{"run_id": run_id, "outcome": "confirmed", "has_snapshot": True, "since": 0}], "clock": AGE,
               "since_last_run": {"changes": []}}
-    monkeypatch.setattr(plugin, "enter", lambda *_arguments, lines=(), **_details: notes.extend(lines))
+    monkeypatch.setattr(plugin, "enter", lambda record, _host="": notes.extend(getattr(record, "lines", ())))
     monkeypatch.setattr(plugin, "save_running_result", lambda: None)
     monkeypatch.setattr(plugin, "rollback_command", lambda run: f"undo {'the last' if run == run_id else run}")
 

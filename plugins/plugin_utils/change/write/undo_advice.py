@@ -93,7 +93,7 @@ def _first_rules(result: CommandResult, run_id: str, hosts: Sequence[str]) -> It
     if not hosts_by_text:
         return
     losses = first_of((f"{compact_hosts(names)} had no {text}" for text, names in hosts_by_text.items()), "; ")
-    yield f"Before this run, {losses}. The undo removes them again."
+    yield f"Before this run, {losses}. So none remain after the undo."
     stripped = {host for names in hosts_by_text.values() for host in names}
     left_out = stripped.union(*(turns[host].partners for host in stripped))
     for undo in undo_commands(result, run_id, [host for host in hosts if host not in left_out]):

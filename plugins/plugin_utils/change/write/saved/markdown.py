@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import Any
@@ -48,14 +49,16 @@ def result_markdown(result: SavedResult, steps: Sequence[str]) -> str:
 
 def undo_lines(saved: SavedResult, result: SavedResult) -> Iterator[str]:
     """Yield the commands that undo what remains of an earlier write, which ``result`` includes."""
-    newer = takewhile(lambda other: other is not saved, (result, *result.earlier))
-    # A newer run that is known to be confirmed has already replaced the undo of this one.
-    later_runs = {host: undo.run_id for other in newer for undo in other.undo for host in undo.hosts}
+    # These may or may not be confirmed. One that is known to be has already ended the undo of this run.
+    newer = [undo for other in takewhile(lambda other: other is not saved, (result, *result.earlier))
+             for undo in other.undo]
     for undo in saved.undo:
-        for later in dict.fromkeys(map(later_runs.get, undo.hosts)):
-            part = undo.only_on([host for host in undo.hosts if later_runs.get(host) == later])
-            condition = f", unless run {later} was confirmed there" if later else ""
-            yield f"To undo run {undo.run_id} on {compact_hosts(part.hosts)}{condition}: {part.command}"
+        hosts_by_runs = defaultdict(list)
+        for host in undo.hosts:
+            hosts_by_runs[" or ".join(later.run_id for later in newer if host in later.hosts)].append(host)
+        for runs, hosts in hosts_by_runs.items():
+            condition = f", unless run {runs} was confirmed there" if runs else ""
+            yield f"To undo run {undo.run_id} on {compact_hosts(hosts)}{condition}: {undo.only_on(hosts).command}"
 
 
 def unfinished_text(saved: SavedResult) -> str:
