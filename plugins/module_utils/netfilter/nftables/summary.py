@@ -12,6 +12,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from ..diff_entry import DiffEntry, Section, changed_names
+from ..rule_ids import without_ids_of_kept
 from .listing import element_text
 from .model import DORMANT, NftChain, NftSet
 from .plan import TablePlan
@@ -63,7 +64,7 @@ def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
             yield OwnedChange(owner, kind, one.name, removed, added)
     for chain in plan.chains:
         old, new = (side.rules if side and chain.is_excerpt else _lines(side) for side in (chain.before, chain.after))
-        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, old, new)
+        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, *without_ids_of_kept(old, new))
 
 
 def _flags(plan: TablePlan) -> list[list[str]]:
@@ -109,8 +110,8 @@ def count_table_changes(plans: Iterable[TablePlan]) -> dict[str, dict[str, int]]
     for plan in plans:
         for chain in plan.chains:
             counts["chains"]["added" if chain.before is None else "removed" if chain.after is None else "changed"] += 1
-            _count(counts["rules"], set(chain.before.rules if chain.before else ()),
-                   set(chain.after.rules if chain.after else ()))
+            old, new = without_ids_of_kept(*(side.rules if side else () for side in (chain.before, chain.after)))
+            _count(counts["rules"], set(old), set(new))
         for one in plan.sets:
             changed = len(one.removed.keys() & one.added.keys())
             counts["set_members"]["changed"] += changed

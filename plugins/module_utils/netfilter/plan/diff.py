@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ..diff_entry import DiffEntry, Section, changed_names
+from ..rule_ids import without_ids_of_kept
 from ..rules.compare import changed_rules
 from ..rules.save_format import append_line
 from .sets import SetChange
@@ -90,13 +91,13 @@ def _write_section(write: ChainWrite) -> Section:
     chain = write.chain
     if write.before is None:
         return Section(chain.name, [], _with_declaration(chain.name, chain.rules), chain.title)
-    removed, added = ([], []) if chain.ordered else changed_rules(write.before, chain.rules)
+    before, after = without_ids_of_kept(write.before, chain.rules)
+    removed, added = ([], []) if chain.ordered else changed_rules(before, after)
     if removed or added:
         return Section(chain.name, _append_lines(chain.name, removed), _append_lines(chain.name, added), chain.title,
                        "only the rules that differ")
     # Only the order differs, or it matters: show all rules.
-    return Section(chain.name, _append_lines(chain.name, write.before), _append_lines(chain.name, chain.rules),
-                   chain.title)
+    return Section(chain.name, _append_lines(chain.name, before), _append_lines(chain.name, after), chain.title)
 
 
 def _edit_section(edit: ForeignChainEdit) -> Section:

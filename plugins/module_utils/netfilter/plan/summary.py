@@ -9,6 +9,7 @@ import hashlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
 
+from ..rule_ids import without_ids_of_kept
 from ..rules.compare import changed_rules
 from .sets import SetChange
 from .tables import FamilyPlan, TablePlan
@@ -37,6 +38,7 @@ def _count_rules(total: dict[str, int], before: Sequence[str], after: Sequence[s
         total["added"] += len(after)
         total["removed"] += len(before)
         return
+    before, after = without_ids_of_kept(before, after)
     removed, added = changed_rules(before, after)
     moved = 1 if not removed and not added and list(before) != list(after) else 0
     replaced = min(len(removed), len(added))
