@@ -7,7 +7,8 @@ minor_changes:
   - Change windows - A rollback that leaves rules to a running kube-proxy or Felix has the outcome ``rules left``, and
     is not ``complete``.
 bugfixes:
-  - Change windows - After ``write || rollback``, ``result.json`` said ``complete`` and had lost the cause of the failure.
+  - Change windows - After ``write || rollback``, ``result.json`` said ``complete`` and had lost the cause of the
+    failure.
   - Change windows - A refused job, a mistyped command or a rollback with nothing to do hid an unfinished window.
   - Change windows - The refusal to undo an older run advised ``--limit`` although no other node had that run. It now
     names the later run, and a way on.

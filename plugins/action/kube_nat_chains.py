@@ -11,6 +11,8 @@ import ansible.constants as C
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
+from ..module_utils.agent.last_applied import MODULE_ORDER
+from ..module_utils.commands.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.role.loop_items import replaced_items
@@ -63,7 +65,9 @@ class ActionModule(ActionBase):
             super().run(None, variables)
             request = RuleRequests(self, variables).request(options)
             self.sent_arguments = request.arguments
-            return request.explained(execute_module(self, request.arguments, variables))
+            is_rule_module = self._task.action.rpartition(".")[2] in MODULE_ORDER
+            sent = packed(request.arguments) if is_rule_module else request.arguments
+            return request.explained(execute_module(self, sent, variables))
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
 

@@ -31,11 +31,8 @@ options:
     choices: [ipv4, ipv6]
   backend:
     description:
-      - The iptables backend to use.
-      - V(auto) selects, for each family, the backend that already has C(KUBE-) or C(cali-) chains. If there are none,
-        it selects the backend of the default C(iptables) command.
-      - The module fails if both backends have such chains, because the kernel would evaluate both. If those of one
-        backend are unused, or a kubelet has left them, it only warns. O(state=absent) cleans both backends.
+      - The iptables backend to use. V(auto) selects, for each family, the backend that already has C(KUBE-) or C(cali-)
+        chains. If there are none, it selects the backend of the default C(iptables) command.
     type: str
     choices: [auto, nft, legacy]
     default: auto
@@ -66,50 +63,29 @@ options:
     default: 5000
   state_dir:
     description:
-      - Directory on the node for data that the collection keeps between runs, such as cluster files, the last-applied
-        configuration and snapshots for rollbacks. It is created when it is first needed.
+      - Directory on the node for data that the collection keeps between runs.
     type: path
     default: /var/lib/nodenet
   remember:
     description:
-      - After a successful run with O(state=present), save the options and the input of this task in O(state_dir). The
-        node agent uses them to restore the rules after a reboot or a flush, see M(metal.nodenet.node_agent).
-      - With O(state=absent), delete what was saved. With O(families), the other family stays saved.
-      - With V(false), what an earlier task has saved stays, and the node agent returns to it. If that would undo this
-        task, the module warns, also in check mode and if the rules do not change.
-      - The task reports a change if the saved configuration changes, even if the rules do not.
+      - Save the options and the input in O(state_dir), so that the node agent can restore the rules after a reboot or a
+        flush.
     type: bool
     default: false
   guard:
     description:
       - The run id of a guard that M(metal.nodenet.commit_guard) armed on the node. The module writes only while this
         guard is armed. A configuration saved with O(remember) becomes valid when the run is confirmed.
-      - With or without this option, the module never writes while the guard of another run is armed.
     type: str
   expect_plan:
     description:
       - The RV(plan_sha256) of an earlier run in check mode. If the module would now change anything else, it fails
         before it writes, and in check mode too. Use it to apply exactly the changes that were reviewed.
-      - An empty string stands for a plan without changes. A run that has nothing to change always succeeds.
     type: str
   refuse:
     description:
-      - Effects on new connections that a run must not have. If the plan has one of them, the module fails before it
-        writes, and in check mode too. Without this option, RV(traffic) in check mode shows the effects of a plan.
-      - V(losses) - connections fail that could work before, whatever the effect. The module knows only its own changes
-        on its own node, so a floating IP that moves to another node is a loss, too.
-      - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections before, or they were forwarded.
-        Now they are dropped, rejected, or keep a destination that no rule translates.
-      - V(unblocked) - connections to service addresses that nothing serves were dropped or rejected before. Now the
-        node forwards them, so that they can loop between node and router.
-      - V(unmasqueraded) and V(masqueraded) - the receiver sees another source address than before.
-      - V(endpoints) - other endpoints get the connections, or in other proportions.
-      - V(affinity) - clients begin or cease to keep their endpoint.
-      - V(delivered) - connections arrive that were dropped, rejected or not translated before.
-      - V(refused) - connections that did not arrive before are rejected instead of dropped, or the reverse.
-      - V(unknown) - a new rule has a target that the module cannot evaluate.
-      - The check compares all destinations that the plan affects. If it cannot finish, for example because its budget
-        is used up, the module also fails before it writes.
+      - Effects on new connections that a run must not have. For example, with V(losses) the task fails before it writes
+        if connections would fail that could work before.
     type: list
     elements: str
     choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, affinity,
@@ -117,83 +93,36 @@ options:
     default: []
   saves:
     description:
-      - Compare saved rules, such as those in a support bundle, with the desired state, instead of the rules of this
-        machine. Nothing else is read from this machine. Only for check mode with O(state=present).
-      - The common path of the node's files without their suffixes. With V(/tmp/bundle/node-1), the module reads
-        C(/tmp/bundle/node-1.iptables-save), C(/tmp/bundle/node-1.ip6tables-save) and C(/tmp/bundle/node-1.ipset-save).
-        They contain the output of the commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet counters
-        are ignored. C(docs/files.md) lists other names and forms that are accepted.
-      - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output of C(nft list ruleset).
-      - IPv6 is skipped, with a warning, if its file is missing or empty. A module that manages IP sets reports
-        RV(not_compared) if their file is missing.
-      - The file name is the default for the option C(node_name).
+      - Compare saved rules instead of those of this machine, in check mode. The value is the path of the files without
+        their suffixes.
     type: path
-  cluster_read_at:
+  internal:
     description:
-      - Internal. When the playbook has read the cluster from the API, in seconds since 1970. Only then can its objects
-        replace those of a nodenet-follow that is stopped or outdated.
-      - The collection's playbooks set this option. Do not set it in a task.
-    type: float
-  cluster_versions:
-    description:
-      - Internal. The versions of the objects that have changed last. The node keeps them, so that an older export is
-        noticed.
-      - The module's action plugin sets this option. Do not set it in a task.
-    type: str
-  expect_followed:
-    description:
-      - Internal. Whether the reviewed changes had the objects of nodenet-follow. With another source, nothing is
-        written.
-      - The collection's roles and playbooks set this option. Do not set it in a task.
-    type: bool
-  leave_to_owner:
-    description:
-      - Internal. With O(state=absent), leave the rules to a running kube-proxy or Felix instead of failing.
-      - The collection's roles and playbooks set this option. Do not set it in a task.
-    type: bool
-  keep_reachable:
-    description:
-      - Internal. The C(host) and C(port) on which Ansible reaches the node. Rules that take them over are not written.
-      - The collection's roles and playbooks set this option. Do not set it in a task.
+      - Internal. The collection sets it.
     type: dict
-  blanks:
-    description:
-      - Internal. The places in the task or in the variables of a role that have null or an empty string.
-      - The module's action plugin sets this option. Do not set it in a task.
-    type: list
-    elements: dict
+    version_added: 0.13.0
 attributes:
   check_mode:
     support: full
-    details: No rules are written. A cluster file and cached results are stored in O(state_dir) also in check mode.
+    details: It can store a cluster file and cached results in O(state_dir).
   diff_mode:
     support: full
-    details: One entry for each family and table that changes, and one for the sets of each family. Only differing
-      lines are included.
   platform:
     platforms: linux
   async:
     description: Supports being used with the C(async) keyword.
     support: none
 notes:
-  - Null means that an option or a field is not set. The task fails before it writes if a null or an empty string, at
-    any depth, replaces a value of the last run and so removes or changes a rule. A limit that loses its value fails the
-    task even if no rule changes. To make such a change, leave the option or field out. A null that the last run had,
-    too, keeps its meaning.
-  - An empty string is a value where Kubernetes stores one, such as the name of a port or the value of a label. In a
-    cluster file, null means what it means to the API server, so the field is not set.
-  - C([]) is an empty list, so it removes all entries. There are exceptions. For C(cluster) and
-    O(families) it means not set, and with C(nodeport_addresses=[]) all addresses accept connections to node ports.
-  - An empty string as a list, and null as an entry of a list, are errors.
+  - Null means not set, and C([]) is an empty list. A task fails if a null or an empty string would remove or change a
+    rule.
 requirements:
-  - Python 3.9 or later on the node, without additional packages
-  - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend, and C(ipset) for the sets of Calico. For
-    rules in nftables, C(nft) instead. Check mode without O(takeover) and O(remember) can use the commands of k3s,
-    kube-proxy or Felix
-  - root, or the capabilities C(NET_ADMIN) and C(NET_RAW). To write with C(nft) 1.1.2 or later, also C(SYS_ADMIN)
+  - Python 3.9 or later on the node
+  - C(iptables) 1.8.7 or later and C(ipset), or C(nft) for rules in nftables
+  - root
 """
 
-    # ansible-core 2.19 does not support fragments for RETURN. tests/tools/plugin_docs.py copies this into the modules.
+    # ansible-core 2.19 does not support fragments for RETURN. tests/tools/plugin_docs.py copies the first sentence of
+    # each value into the modules, and all of it into the manual.
     RETURN = r"""
 diff:
   description: The differences between the current and the desired state, one entry for each family and table, and one
@@ -278,7 +207,7 @@ stale_flows:
   sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
             reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
 is_node:
-  description: Always V(false). The host gets rules all the same, as a node without pods.
+  description: V(false), although the host gets rules, as a node without pods.
   returned: if O(cluster) has Nodes, and none of them is this host
   type: bool
 followed:
@@ -297,8 +226,8 @@ remembered:
   returned: with O(remember=true)
   type: bool
 traffic:
-  description: What the plan changes for new connections. Computed from all rules on the node, also those of other
-    programs.
+  description: What the plan changes for new connections, with the number of C(losses) and the C(changes), each with its
+    C(text). Computed from all rules on the node, also those of other programs.
   returned: in check mode, if something changes
   type: dict
   contains:

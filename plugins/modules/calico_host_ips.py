@@ -102,17 +102,16 @@ EXAMPLES = r"""
     state: absent
 """
 
-# Copied from the doc fragment netfilter by tests/tools/plugin_docs.py.
+# Shortened from the doc fragment netfilter by tests/tools/plugin_docs.py.
 RETURN = r"""
 diff:
-  description: The differences between the current and the desired state, one entry for each family and table, and one
-    for the sets of each family. Comments name the service ports of chains that have a hash in their name.
+  description: The differences between the current and the desired state, one entry for each family and
+    table, and one for the sets of each family.
   returned: for O(state=present) and O(state=absent)
   type: list
   elements: dict
 detected:
-  description: Value and source of each option that the module detected because the task did not set it. The source is
-    V(default) if no other one was found.
+  description: Value and source of each option that the module detected because the task did not set it.
   returned: for O(state=present) and O(state=rendered)
   type: dict
 findings:
@@ -121,13 +120,7 @@ findings:
   type: list
   elements: dict
 differences:
-  description:
-    - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.
-    - The keys are C(missing), C(changed) and C(left_over), each with C(count) and the first C(names).
-    - C(stale) replaces them if the rules are those that kube-proxy wrote for an older state of the cluster. Then,
-      C(last_sync) is the time of kube-proxy's last successful update, or C(proxy) says why it is unknown. With
-      O(saves), both are missing.
-    - C(cause) is there if an option, another version of kube-proxy, or a flushed table explains differences.
+  description: What differs, by name.
   returned: in check mode, if something differs
   type: dict
 notes:
@@ -137,43 +130,35 @@ notes:
   elements: str
 not_compared:
   description: Why the module did not compare the rules of this node.
-  returned: in check mode, if there is nothing to compare, for example because kube-proxy runs in IPVS mode
+  returned: in check mode, if there is nothing to compare, for example because kube-proxy runs in IPVS
+    mode
   type: str
 option_changes:
-  description:
-    - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
-    - An option is listed only if its old value is known. It comes from the rules on the node, from a running
-      kube-proxy or from the last run. C(before) is null if that run did not set the option. In a role, C(variable) is
-      the variable of the option. C(source) names the object or file from which the new value was detected.
-      C(typed_before) and C(typed_after) are the values as they were given, where the rules show others.
+  description: The options that change, each with C(name), C(before) and C(after).
   returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict
 plan:
-  description: Number of chains, rules, set members and connection-tracking flows that are added, changed and removed.
+  description: Number of chains, rules, set members and connection-tracking flows that are added, changed
+    and removed.
   returned: for O(state=present) and O(state=absent)
   type: dict
-  sample: {chains: {added: 4, changed: 2, removed: 0}, rules: {added: 9, changed: 1, removed: 0},
-           set_members: {added: 0, changed: 0, removed: 0}, flows: {added: 0, changed: 0, removed: 3}}
 plan_sha256:
-  description: Checksum of all changes and of the rules that they replace. It is the same on nodes that change in the
-    same way, and empty if nothing changes. Pass it to O(expect_plan) to apply exactly these changes.
+  description: Checksum of all changes and of the rules that they replace.
   returned: for O(state=present) and O(state=absent)
   type: str
 stale_flows:
-  description: Connection-tracking flows that the module deletes, except flows to one of the C(kept_endpoints). Either
-    the change makes them invalid, or an earlier run has left them, because it was interrupted or because an endpoint
-    was still terminating.
+  description: Connection-tracking flows that the module deletes, except flows to one of the C(kept_endpoints).
   returned: for O(state=present) and O(state=absent)
   type: list
   elements: dict
 is_node:
-  description: Always V(false). The host gets rules all the same, as a node without pods.
+  description: V(false), although the host gets rules, as a node without pods.
   returned: if O(cluster) has Nodes, and none of them is this host
   type: bool
 followed:
-  description:
-    - True if the run has used the objects of C(nodenet-follow) instead of O(cluster), and changes only options.
+  description: True if the run has used the objects of C(nodenet-follow) instead of O(cluster), and changes
+    only options.
   returned: on a node on which the role C(metal.nodenet.follow) keeps the rules of this module up to date
   type: bool
   version_added: 0.7.0
@@ -187,138 +172,19 @@ remembered:
   returned: with O(remember=true)
   type: bool
 traffic:
-  description: What the plan changes for new connections. Computed from all rules on the node, also those of other
-    programs.
+  description: What the plan changes for new connections, with the number of C(losses) and the C(changes),
+    each with its C(text).
   returned: in check mode, if something changes
   type: dict
-  contains:
-    count:
-      description: The number of changes. It is 0 if only the form of the rules changes.
-      type: int
-    effects:
-      description: The number of changes by effect, see O(refuse).
-      type: dict
-    losses:
-      description: The number of changes with C(loss).
-      type: int
-    complete:
-      description: False if there may be more changes, also if C(count) is 0.
-      type: bool
-    unfinished:
-      description: Why the comparison is not complete. The plan affects more than 200 destinations, the budget is used
-        up, or too many rules cannot be evaluated.
-      type: str
-    unlisted:
-      description: The losses, unknown effects, changes for floating IPs and changes with C(other_networks) or C(lifts)
-        that C(changes) has no room for, without their chains. It is missing if there are none.
-      type: list
-      elements: dict
-    changes:
-      description: The first 100 changes, the losses first. A key that does not apply to a change can be missing.
-      type: list
-      elements: dict
-      contains:
-        subject:
-          description: The service, or a string such as C(floating IP 203.0.113.7) or C(pods of the pool default to the
-            outside).
-          type: str
-        text:
-          description: The change as one line.
-          type: str
-        loss:
-          description: Whether connections fail that could work before.
-          type: bool
-        before:
-          description: What happens to the connections now. C(masqueraded) is true if all of them get a new source
-            address. If only some do, C(masqueraded_from) names their clients. C(source) is the new address, unless it
-            is that of the node. C(affinity) is true if clients keep their endpoint.
-          type: list
-          elements: dict
-        after:
-          description: What happens to them after the run, with the keys of C(before).
-          type: list
-          elements: dict
-        unused:
-          description: True for the addresses and ports of a range that no Service has.
-          type: bool
-        entries:
-          description: The changed floating IPs, pools and blocked ranges that the change is about.
-          type: list
-          elements: str
-        foreign_sources:
-          description: New source addresses that the node does not have.
-          type: list
-          elements: str
-        addresses:
-          description: The addresses of a Service's frontend. A node port has none.
-          type: list
-          elements: str
-        port:
-          description: The port of that frontend.
-          type: int
-        frontend:
-          description: Whether that frontend is V(added), V(removed) or V(kept).
-          type: str
-        node_addresses:
-          description: The addresses of the node on which a node port opens or closes.
-          type: list
-          elements: str
-        stopped_addresses:
-          description: Replaces C(node_addresses) if a rule stops the connections that are not translated.
-          type: list
-          elements: str
-        interfaces:
-          description: The interfaces on which a filter ends or begins masquerading.
-          type: list
-          elements: str
-        failure:
-          description: How connections fail afterwards. It is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
-            V(no-pod), V(foreign-source) or V(displaced).
-          type: str
-        failing_clients:
-          description: The kinds of clients that fail.
-          type: list
-          elements: str
-        reason:
-          description: What stops the connections, or why they are not masqueraded.
-          type: str
-        covered_hosts:
-          description: The hosts in new pools that pods lose.
-          type: list
-        key_texts:
-          description: The texts by which a plan identifies the change, for the fields in which they differ.
-          type: dict
-        host_ports:
-          description: The ports of the node's own processes that no longer get the connections.
-          type: list
-        floating_ip:
-          description: The floating IP that the connections go to.
-          type: str
-        only_from_node:
-          description: True if only the node opens the connections.
-          type: bool
-        other_networks:
-          description: Each C(network) of the node in which the connections begin to use a fixed C(source) from another
-            network, and the C(services) with endpoints there. Its hosts may have no route to that address.
-          type: list
-          elements: dict
-        lifts:
-          description: What kept the clients out before. It is V(source-ranges), V(blocked-range), V(node-addresses) for
-            a node port that was closed on these addresses, or V(no-frontend) for an address that the Service did not
-            have. It is missing for other changes, such as a Service that gets endpoints, and for the first rules of a
-            node.
-          type: str
 timings:
   description: Duration of each phase in seconds.
   returned: when the module has read the node's rules
   type: dict
-  sample: {read: 0.012, render: 0.003, plan: 0.002, difference: 0.001, flows: 0.0, apply: 0.02, verify: 0.011}
 rendered:
-  description: The desired state in C(iptables-save) format, or as C(nft list table) prints it, by family and table. The
-    key C(sets) has the IP sets.
+  description: The desired state in C(iptables-save) format, or as C(nft list table) prints it, by family
+    and table.
   returned: for O(state=rendered)
   type: dict
-  sample: {ipv4: {nat: "*nat\n…"}, sets: {cali40masq-ipam-pools: "create …"}}
 gathered:
   description: The current chains, rules and sets of this module, in the format of RV(rendered).
   returned: for O(state=gathered)
@@ -333,20 +199,22 @@ applied_tables:
   type: list
   elements: str
 failed_command:
-  description: The command that failed, with its exit code, its error message and the input lines that it refers to.
+  description: The command that failed, with its exit code, its error message and the input lines that
+    it refers to.
   returned: when a command failed to write
   type: dict
 """
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.commands.internal_options import public_arguments
 from ..module_utils.commands.run_module import run_module
 from ..module_utils.felix.host_ips.module import CALICO_HOST_IPS
 
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(**CALICO_HOST_IPS.options.module_arguments(), supports_check_mode=True)
+    module = AnsibleModule(**public_arguments(CALICO_HOST_IPS.options.module_arguments()), supports_check_mode=True)
     run_module(module, CALICO_HOST_IPS)
 
 

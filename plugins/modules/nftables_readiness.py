@@ -24,6 +24,20 @@ extends_documentation_fragment:
   - metal.nodenet.cluster
   - ansible.builtin.action_common_attributes
 options:
+  cluster_sha256:
+    description:
+      - Internal. SHA-256 checksum of the file O(cluster) on the node. The module fails if the file has another
+        checksum.
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: str
+  node_candidates:
+    description:
+      - Internal. The Nodes that the inventory's name and C(ansible_host) of this host fit, by name, with or without a
+        domain, or by address. If the cluster has no Node with the name of the host, the module uses the only one of
+        them. It fails if there are several.
+      - The module's action plugin sets this option, except with O(remote_src=true). Do not set it in a task.
+    type: list
+    elements: str
   cluster:
     required: true
   node_name:

@@ -3,9 +3,10 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Generates documentation that would otherwise have to be written twice:
 
-- RETURN of the modules that manage rules, from the doc fragment netfilter and calico_samples.yml
+- RETURN of the modules that manage rules, as a short form of that in the doc fragment netfilter
 - docs/modules/*.md and docs/plugins/*.md, from the documentation in the plugins
 - docs/modules/shared.md, from the doc fragments of the modules that manage rules
+  The pages of these modules also get the texts in module_details.yml, which are too long for ansible-doc
 - docs/playbooks.md, from the comment at the top of each playbook
 - the list of pages in docs/reference.md
 
@@ -22,7 +23,6 @@ import sys
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from textwrap import indent
 from typing import Any
 
 import yaml
@@ -52,7 +52,7 @@ PUBLIC = {WRITING: (*RULE_MODULES, SHARED, "ipvs_cleanup"),
 INTERNAL_NOTE = "The collection's playbooks and roles run these steps. You do not need them in your own."
 #: The description of an option begins with this word if the page leaves the option out.
 NOT_FOR_TASKS = "Internal."
-_SAMPLES_ABOUT_SERVICES = ("diff", "detected", "differences", "notes", "option_changes", "stale_flows", "traffic")
+DETAILS = yaml.safe_load(Path(__file__).with_name("module_details.yml").read_text(encoding="utf-8"))
 _documentation = re.compile(r'^DOCUMENTATION = r"""(.*?)"""', re.DOTALL | re.MULTILINE)
 _WITH_ENTRIES = ("calico_masq", "floating_ip", "service_loop_block")
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
@@ -122,24 +122,28 @@ def _modules() -> Iterator[tuple[Path, str]]:
             yield path, text[:start] + _return_block(path.stem) + text[end:]
 
 
+def all_returns(module: str) -> dict[str, Any]:
+    """Return the whole documentation of a rule module's return values."""
+    values = yaml.safe_load(ModuleDocFragment.RETURN)
+    return {name: value for name, value in values.items() if name != "entry_effects" or module in _WITH_ENTRIES}
+
+
 def _return_block(module: str) -> str:
-    """Return RETURN of a rule module. A Calico module gets its own samples in place of those about Services."""
-    text = ModuleDocFragment.RETURN
-    if module not in _WITH_ENTRIES:
-        text = re.sub(r"(?m)^entry_effects:\n(?: .*\n)+", "", text)
-    if module not in CALICO_MODULES:
-        return text
-    samples = yaml.safe_load((TOP / "tests/tools/calico_samples.yml").read_text(encoding="utf-8"))[module]
-    blocks = []
-    for block in re.split(r"(?m)^(?=\w)", text):
-        name = block.partition(":")[0]
-        if name in _SAMPLES_ABOUT_SERVICES:
-            block = block.partition("\n  sample:")[0] + "\n"
-        if name in samples:
-            sample = yaml.dump({"sample": samples[name]}, Dumper=_Dumper, sort_keys=False, allow_unicode=True)
-            block += indent(sample, "  ")
-        blocks.append(block)
-    return "".join(blocks)
+    """Return RETURN of a rule module, with the first sentence about each value."""
+    lines = [""]
+    for name, value in all_returns(module).items():
+        first = re.split(r"(?<=\.)\s+(?=[A-Z])", _lines(value["description"])[0])[0]
+        short = {name: {"description": first, "returned": value["returned"], "type": value["type"]}}
+        short[name].update({"elements": value["elements"]} if "elements" in value else {})
+        short[name].update({"version_added": value["version_added"]} if "version_added" in value else {})
+        lines += yaml.dump(short, sort_keys=False, allow_unicode=True, width=100).splitlines()
+    return "\n".join([*lines, ""])
+
+
+def _with_details(options: dict[str, Any], page: str) -> dict[str, Any]:
+    details = DETAILS.get(page, {}).get("options", {})
+    return {name: {**option, "description": [*_lines(option["description"]), *details.get(name, ())]}
+            for name, option in options.items()}
 
 
 def _written() -> Iterator[Path]:
@@ -168,6 +172,10 @@ def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
     if kind in ("module", "filter") and _section_of(name) == INTERNAL:
         parts.append("This is an [internal step](../reference.md#internal-steps) of the playbooks and roles.")
     summary, *details = map(_text, _lines(doc["description"]))
+    if name in DETAILS:
+        # The last paragraph of the opening leads to this page.
+        summary = "\n\n".join([summary, *details[:-1]])
+        details = list(map(_text, DETAILS[name]["description"]))
     example, more_examples = (found.get("examples") or "").strip(), []
     # Each task of these modules is an example of its own. Those of others can be the steps of one procedure.
     if name in PUBLIC[WRITING]:
@@ -175,7 +183,7 @@ def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
     own, shared = _own_and_shared(doc.get("options") or {}, source)
     sections = {
         "Example": [_yaml_block(example)] if example else [],
-        "Input and options" if kind == "filter" else "Options": list(_options(own)) or ["None."],
+        "Input and options" if kind == "filter" else "Options": list(_options(_with_details(own, name))) or ["None."],
         "Details": details,
         "Shared options": list(_options(shared)),
         "More examples": list(map(_yaml_block, more_examples)),
@@ -213,26 +221,24 @@ def _shared_page(documented: dict[str, Any]) -> str:
     head = [MARK.format(source="plugins/doc_fragments/"), "# Shared options and results",
             "What the five rule modules have in common.",
             f"These are {proxy} and the Calico modules: {', '.join(of_calico)}."]
+    of_felix = {name: option for name, option in calico["options"].items() if name not in common["options"]}
     return _joined(head, {
-        "Options of all modules": list(_options(common["options"])),
-        "Options of the Calico modules": list(_options({name: option for name, option in calico["options"].items()
-                                                        if name not in common["options"]})),
-        "Requirements": [_list(common["requirements"])],
+        "Options of all modules": list(_options(_with_details(common["options"], SHARED))),
+        "Options of the Calico modules": list(_options(_with_details(of_felix, SHARED))),
+        "Requirements": [_list([*common["requirements"], *DETAILS[SHARED]["requirements"]])],
         "Attributes": [_attributes(common["attributes"])],
-        "Notes on all modules": [_list(common["notes"])],
-        "Notes on the Calico modules": [_list([note for note in calico["notes"] if note not in common["notes"]])],
-        "Return values": list(_returns({
-            **documented[NAMESPACE + RULE_MODULES[0]]["return"],
-            "entry_effects": documented[NAMESPACE + _WITH_ENTRIES[0]]["return"]["entry_effects"]})),
+        "Notes on all modules": [_list(DETAILS[SHARED]["notes"])],
+        "Notes on the Calico modules": [_list(DETAILS[SHARED]["calico_notes"])],
+        "Return values": list(_returns(all_returns(_WITH_ENTRIES[0]))),
     })
 
 
 def _inherited(name: str, found: dict[str, Any]) -> dict[str, Any]:
     """Return the parts of a rule module's documentation that come from doc fragments."""
     doc, source = found["doc"], _module_file(name)
-    lists = {key: [text for text in doc[key] if text not in _own_documentation(source).get(key, ())]
-             for key in ("notes", "requirements")}
-    return {**lists, "options": _own_and_shared(doc["options"], source)[1], "attributes": doc["attributes"]}
+    own_requirements = _own_documentation(source).get("requirements", ())
+    return {"requirements": [text for text in doc["requirements"] if text not in own_requirements],
+            "options": _own_and_shared(doc["options"], source)[1], "attributes": doc["attributes"]}
 
 
 def _joined(head: list[str], sections: dict[str, list[str]]) -> str:
@@ -397,7 +403,7 @@ def _marked(found: re.Match[str]) -> str:
         return f"*{inner}*"
     if mark == "M" and inner.startswith(NAMESPACE):
         return f"[{inner}](../modules/{inner.removeprefix(NAMESPACE)}.md)"
-    if mark == "C" and re.fullmatch(r"docs/[\w-]+\.md", inner):
+    if mark == "C" and re.fullmatch(r"docs/[\w/-]+\.md", inner):
         return f"[{inner}](../{inner.removeprefix('docs/')})"
     if mark in ("O", "RV"):
         inner = inner.removeprefix("ignore:")

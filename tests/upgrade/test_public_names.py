@@ -14,7 +14,11 @@ import re
 import subprocess
 from pathlib import Path
 
+import yaml
+from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
@@ -65,6 +69,15 @@ def plugins_and_roles():
                     yield from options(f"{name}/{entry} ", spec.get("options"))
 
 
+def beyond_ansible_doc():
+    """Yield what the rule modules have although their pages are too short for it."""
+    returns = yaml.safe_load(ModuleDocFragment.RETURN)
+    for module, arguments in ARGUMENTS.items():
+        spec = arguments["argument_spec"]
+        yield from options(f"module {module} ", {name: spec[name] for name in INTERNAL_OPTIONS & spec.keys()})
+        yield from options(f"module {module} returns ", {"traffic": returns["traffic"]})
+
+
 def playbooks():
     """Yield the playbooks, their variables, and those that their comments describe and their tasks use."""
     files = [path for pattern in ("*.yml", "tasks/*", "vars/*") for path in (TOP / "playbooks").glob(pattern)]
@@ -87,7 +100,7 @@ def commands(prefix, parser):
 
 
 def public_names():
-    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser()),
+    return {*plugins_and_roles(), *beyond_ansible_doc(), *playbooks(), *commands("agent", _parser()),
             *(f"finding {code}" for code in audit_codes()), *(f"readiness {code}" for code in readiness_codes())}
 
 

@@ -35,6 +35,7 @@ from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
+from .internal_options import unpacked
 from .last_rules import offer_last_rules
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of
@@ -64,7 +65,12 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     warnings: list[str] = []
-    exit_with(module, partial(_run, definition, module.params, module.check_mode, warnings), **{WARNINGS: warnings})
+
+    def run() -> dict[str, Any]:
+        params = unpacked(module.params, definition.options.argument_spec())
+        return _run(definition, params, module.check_mode, warnings)
+
+    exit_with(module, run, **{WARNINGS: warnings})
 
 
 def module_result(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,

@@ -82,8 +82,10 @@ class ModuleOptions(RunOptions):
     #: Ansible gives a list, and ``with_one_file`` makes one path of it.
     cluster: str | None = option("list", elements="path")
     remote_src: bool = option("bool", False)
+    #: The checksum that the file ``cluster`` on the node must have.
     cluster_sha256: str | None = option("str")
     node_name: str | None = option("str")
+    #: The Nodes that the inventory's name and ``ansible_host`` fit. They count if no Node has the name of the host.
     node_candidates: Sequence[str] | None = option("list", elements="str")
     #: Only some modules have these three as options.
     exclusive: bool = True

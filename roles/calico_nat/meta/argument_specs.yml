@@ -250,32 +250,8 @@ argument_specs:
         elements: str
       calico_nat_cluster:
         description:
-          - Paths of files with the cluster's Kubernetes objects. A single file
-            is usually enough. This is the output of C(kubectl get KINDS -A -o json)
-            or a snapshot of M(metal.nodenet.cluster_snapshot). It can be JSON or
-            YAML, and can be compressed with gzip. A file on the controller can
-            be encrypted with Ansible Vault.
-          - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices).
-            The Calico modules need C(nodes,felixconfigurations,clusterinformations).
-            Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for M(metal.nodenet.floating_ip),
-            and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
-            C(docs/exports.md).
-          - A file can contain several documents, such as JSON lines. It can also
-            be the output of C(kubectl get --watch), of which only the last state
-            of each object counts. Deleted objects are recognised only with the
-            option C(--output-watch-events) of kubectl.
-          - In a directory or in a tar or zip archive, all files are read whose
-            names end with C(.json), C(.jsonl), C(.ndjson), C(.yaml), C(.yml) or
-            C(.txt), also with C(.gz). A warning names files without objects of
-            the cluster. An empty JSON or YAML file is an error. Support bundles
-            are recognised, see C(docs/files.md).
-          - If several files have different states of an object, the task fails.
-          - The same files can serve all modules. Each module reads the kinds that
-            it needs.
-          - The files are on the controller. Ansible removes the fields that no
-            module reads, and copies the result to each node that does not have
-            it yet. Set O(calico_nat_remote_src=true) for a file that is on the
-            node.
+          - Files on the controller with the objects of the cluster, as C(kubectl
+            get KINDS -A -o json) prints them. C(docs/exports.md) lists the kinds.
         type: list
         elements: path
       calico_nat_remote_src:
@@ -288,22 +264,13 @@ argument_specs:
         description:
           - Name of this node in the cluster. By default, the name that the running
             Felix uses, or the host name in lower case.
-          - If no Node has that name, the inventory's name and C(ansible_host) of
-            the host select the Node, with or without a domain, or by address. They
-            also do so if this option only repeats the inventory's name.
         type: str
       calico_nat_calico_version:
         description:
           - The Calico version whose rules the module creates, such as V(3.33) or
             V(3.31.5). Without a patch number, the newest patch release is used.
-          - Names of sets, the order of jumps and the bits of packet marks differ
-            between versions.
-          - V(auto) uses the version in the ClusterInformation of O(calico_nat_cluster),
-            otherwise the newest one. The other options that are detected by default
-            correspond to fields of a FelixConfiguration. Their values come from
-            the first of the environment of the running Felix, its configuration
-            file, the FelixConfigurations of the node and of the cluster in O(calico_nat_cluster),
-            and Felix's defaults. The result has them in C(detected).
+            V(auto) uses the version in the ClusterInformation of O(calico_nat_cluster),
+            otherwise the newest one.
         type: str
         default: auto
       calico_nat_rule_hashes:
@@ -316,18 +283,8 @@ argument_specs:
         default: true
       calico_nat_insert_mode:
         description:
-          - Position of the jumps to C(cali-) chains in the built-in chains. It
-            corresponds to C(chainInsertMode) in Felix.
-          - V(insert) places the jumps before all other rules. V(append) adds them
-            at the end, and accepts existing jumps at any position.
-          - The jump in the chain C(POSTROUTING) of the table nat is the last rule,
-            as in Felix 3.28.2 and later.
-          - Without Felix, a jump also stays in another place with the same effect.
-            With V(insert), the one in C(POSTROUTING) goes above a rule that would
-            overrule an entry, such as the masquerading of a CNI.
-          - It has no effect with O(calico_nat_masq_dataplane=nftables), where Calico
-            has its own base chains.
-          - Detected by default, from C(chainInsertMode).
+          - Whether the jumps to C(cali-) chains go before or after all other rules
+            of the built-in chains. Detected by default, from C(chainInsertMode).
         type: str
         choices:
           - insert
@@ -359,14 +316,9 @@ argument_specs:
         elements: str
       calico_nat_backend:
         description:
-          - The iptables backend to use.
-          - V(auto) selects, for each family, the backend that already has C(KUBE-)
-            or C(cali-) chains. If there are none, it selects the backend of the
-            default C(iptables) command.
-          - The module fails if both backends have such chains, because the kernel
-            would evaluate both. If those of one backend are unused, or a kubelet
-            has left them, it only warns. O(calico_nat_state=absent) cleans both
-            backends.
+          - The iptables backend to use. V(auto) selects, for each family, the backend
+            that already has C(KUBE-) or C(cali-) chains. If there are none, it
+            selects the backend of the default C(iptables) command.
         type: str
         choices:
           - auto
@@ -402,23 +354,13 @@ argument_specs:
         default: 5000
       calico_nat_state_dir:
         description:
-          - Directory on the node for data that the collection keeps between runs,
-            such as cluster files, the last-applied configuration and snapshots
-            for rollbacks. It is created when it is first needed.
+          - Directory on the node for data that the collection keeps between runs.
         type: path
         default: /var/lib/nodenet
       calico_nat_remember:
         description:
-          - After a successful run with O(calico_nat_state=present), save the options
-            and the input of this task in O(calico_nat_state_dir). The node agent
-            uses them to restore the rules after a reboot or a flush, see M(metal.nodenet.node_agent).
-          - With O(calico_nat_state=absent), delete what was saved. With O(calico_nat_families),
-            the other family stays saved.
-          - With V(false), what an earlier task has saved stays, and the node agent
-            returns to it. If that would undo this task, the module warns, also
-            in check mode and if the rules do not change.
-          - The task reports a change if the saved configuration changes, even if
-            the rules do not.
+          - Save the options and the input in O(calico_nat_state_dir), so that the
+            node agent can restore the rules after a reboot or a flush.
         type: bool
         default: false
       calico_nat_guard:
@@ -426,8 +368,6 @@ argument_specs:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the
             node. The module writes only while this guard is armed. A configuration
             saved with O(calico_nat_remember) becomes valid when the run is confirmed.
-          - With or without this option, the module never writes while the guard
-            of another run is armed.
         type: str
       calico_nat_expect_plans:
         description:
@@ -436,21 +376,8 @@ argument_specs:
         type: dict
       calico_nat_saves:
         description:
-          - Compare saved rules, such as those in a support bundle, with the desired
-            state, instead of the rules of this machine. Nothing else is read from
-            this machine. Only for check mode with O(calico_nat_state=present).
-          - The common path of the node's files without their suffixes. With V(/tmp/bundle/node-1),
-            the module reads C(/tmp/bundle/node-1.iptables-save), C(/tmp/bundle/node-1.ip6tables-save)
-            and C(/tmp/bundle/node-1.ipset-save). They contain the output of the
-            commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet
-            counters are ignored. C(docs/files.md) lists other names and forms that
-            are accepted.
-          - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output
-            of C(nft list ruleset).
-          - IPv6 is skipped, with a warning, if its file is missing or empty. A
-            module that manages IP sets reports C(not_compared) if their file is
-            missing.
-          - The file name is the default for the option C(node_name).
+          - Compare saved rules instead of those of this machine, in check mode.
+            The value is the path of the files without their suffixes.
         type: path
       calico_nat_masq_external_nodes:
         description:
@@ -482,26 +409,7 @@ argument_specs:
         type: str
       calico_nat_dataplane:
         description:
-          - The dataplane that Calico uses on this node. V(iptables) has the rules
-            in iptables and the sets in ipset.
-          - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
-            and needs Calico 3.29 or later. The name of a chain then begins with
-            that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
-            all other chains in these tables are never modified. The node needs
-            C(nft), but neither iptables nor ipset, and O(calico_nat_backend) has
-            no effect.
-          - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
-            with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
-            packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
-            creates only the rules for pods that connect to their own external address.
-            M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips)
-            create nothing.
-          - If the module has rules in the other one of iptables and nftables, it
-            first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
-            removes its rules from both.
-          - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode)
-            and from the rules on the node. C(docs/detection.md) has the order of
-            these sources.
+          - The dataplane that Calico uses on this node. Detected by default.
         type: str
         choices:
           - iptables
@@ -516,31 +424,9 @@ argument_specs:
         type: bool
       calico_nat_refuse:
         description:
-          - Effects on new connections that a run must not have. If the plan has
-            one of them, the module fails before it writes, and in check mode too.
-            Without this option, C(traffic) in check mode shows the effects of a
-            plan.
-          - V(losses) - connections fail that could work before, whatever the effect.
-            The module knows only its own changes on its own node, so a floating
-            IP that moves to another node is a loss, too.
-          - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections
-            before, or they were forwarded. Now they are dropped, rejected, or keep
-            a destination that no rule translates.
-          - V(unblocked) - connections to service addresses that nothing serves
-            were dropped or rejected before. Now the node forwards them, so that
-            they can loop between node and router.
-          - V(unmasqueraded) and V(masqueraded) - the receiver sees another source
-            address than before.
-          - V(endpoints) - other endpoints get the connections, or in other proportions.
-          - V(affinity) - clients begin or cease to keep their endpoint.
-          - V(delivered) - connections arrive that were dropped, rejected or not
-            translated before.
-          - V(refused) - connections that did not arrive before are rejected instead
-            of dropped, or the reverse.
-          - V(unknown) - a new rule has a target that the module cannot evaluate.
-          - The check compares all destinations that the plan affects. If it cannot
-            finish, for example because its budget is used up, the module also fails
-            before it writes.
+          - Effects on new connections that a run must not have. For example, with
+            V(losses) the task fails before it writes if connections would fail
+            that could work before.
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
             V(delivered), V(refused), V(losses).
@@ -548,26 +434,7 @@ argument_specs:
         elements: str
       calico_nat_masq_dataplane:
         description:
-          - The dataplane that Calico uses on this node. V(iptables) has the rules
-            in iptables and the sets in ipset.
-          - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
-            and needs Calico 3.29 or later. The name of a chain then begins with
-            that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
-            all other chains in these tables are never modified. The node needs
-            C(nft), but neither iptables nor ipset, and O(calico_nat_backend) has
-            no effect.
-          - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
-            with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
-            packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
-            creates only the rules for pods that connect to their own external address.
-            M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips)
-            create nothing.
-          - If the module has rules in the other one of iptables and nftables, it
-            first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
-            removes its rules from both.
-          - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode)
-            and from the rules on the node. C(docs/detection.md) has the order of
-            these sources.
+          - The dataplane that Calico uses on this node. Detected by default.
         type: str
         choices:
           - iptables
@@ -575,26 +442,7 @@ argument_specs:
           - bpf
       calico_nat_floating_ip_dataplane:
         description:
-          - The dataplane that Calico uses on this node. V(iptables) has the rules
-            in iptables and the sets in ipset.
-          - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
-            and needs Calico 3.29 or later. The name of a chain then begins with
-            that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
-            all other chains in these tables are never modified. The node needs
-            C(nft), but neither iptables nor ipset, and O(calico_nat_backend) has
-            no effect.
-          - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
-            with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
-            packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
-            creates only the rules for pods that connect to their own external address.
-            M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips)
-            create nothing.
-          - If the module has rules in the other one of iptables and nftables, it
-            first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
-            removes its rules from both.
-          - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode)
-            and from the rules on the node. C(docs/detection.md) has the order of
-            these sources.
+          - The dataplane that Calico uses on this node. Detected by default.
         type: str
         choices:
           - iptables

@@ -12,31 +12,8 @@ argument_specs:
     options:
       kube_nat_cluster:
         description:
-          - Paths of files with the cluster's Kubernetes objects. A single file
-            is usually enough. This is the output of C(kubectl get KINDS -A -o json)
-            or a snapshot of M(metal.nodenet.cluster_snapshot). It can be JSON or
-            YAML, and can be compressed with gzip. A file on the controller can
-            be encrypted with Ansible Vault.
-          - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices).
-            The Calico modules need C(nodes,felixconfigurations,clusterinformations).
-            Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for M(metal.nodenet.floating_ip),
-            and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
-            C(docs/exports.md).
-          - A file can contain several documents, such as JSON lines. It can also
-            be the output of C(kubectl get --watch), of which only the last state
-            of each object counts. Deleted objects are recognised only with the
-            option C(--output-watch-events) of kubectl.
-          - In a directory or in a tar or zip archive, all files are read whose
-            names end with C(.json), C(.jsonl), C(.ndjson), C(.yaml), C(.yml) or
-            C(.txt), also with C(.gz). A warning names files without objects of
-            the cluster. An empty JSON or YAML file is an error. Support bundles
-            are recognised, see C(docs/files.md).
-          - If several files have different states of an object, the task fails.
-          - The same files can serve all modules. Each module reads the kinds that
-            it needs.
-          - The files are on the controller. Ansible removes the fields that no
-            module reads, and copies the result to each node that does not have
-            it yet. Set O(kube_nat_remote_src=true) for a file that is on the node.
+          - Files on the controller with the objects of the cluster, as C(kubectl
+            get KINDS -A -o json) prints them. C(docs/exports.md) lists the kinds.
         type: list
         elements: path
       kube_nat_remote_src:
@@ -128,11 +105,9 @@ argument_specs:
         description:
           - The kube-proxy version whose rules the module creates. It can be written
             as C(kubectl get nodes) shows it, such as V(v1.30.2+k3s1). C(docs/versions.md)
-            lists the supported versions.
-          - A minor version stands for its newest patch release. V(1.33.0-5) stands
-            for 1.33.0 to 1.33.5, which have other base chains in nftables mode.
-          - With V(auto), the module detects it. If neither the node nor the cluster
-            shows the version, it is the newest one.
+            lists the supported versions. With V(auto), the module detects it. If
+            neither the node nor the cluster shows the version, it is the newest
+            one.
         type: str
         default: auto
       kube_nat_localhost_nodeports:
@@ -172,11 +147,8 @@ argument_specs:
       kube_nat_node_name:
         description:
           - Name of this node in the cluster. Endpoints on this node are local endpoints,
-            which some traffic policies prefer or require.
-          - By default, the host name in lower case, as in kube-proxy.
-          - If no Node has that name, the inventory's name and C(ansible_host) of
-            the host select the Node, with or without a domain, or by address. They
-            also do so if this option only repeats the inventory's name.
+            which some traffic policies prefer or require. By default, the host
+            name in lower case, as in kube-proxy.
         type: str
       kube_nat_nodeport_addresses:
         description:
@@ -270,13 +242,9 @@ argument_specs:
         elements: str
       kube_nat_backend:
         description:
-          - The iptables backend to use.
-          - V(auto) selects, for each family, the backend that already has C(KUBE-)
-            or C(cali-) chains. If there are none, it selects the backend of the
-            default C(iptables) command.
-          - The module fails if both backends have such chains, because the kernel
-            would evaluate both. If those of one backend are unused, or a kubelet
-            has left them, it only warns. O(kube_nat_state=absent) cleans both backends.
+          - The iptables backend to use. V(auto) selects, for each family, the backend
+            that already has C(KUBE-) or C(cali-) chains. If there are none, it
+            selects the backend of the default C(iptables) command.
         type: str
         choices:
           - auto
@@ -312,23 +280,13 @@ argument_specs:
         default: 5000
       kube_nat_state_dir:
         description:
-          - Directory on the node for data that the collection keeps between runs,
-            such as cluster files, the last-applied configuration and snapshots
-            for rollbacks. It is created when it is first needed.
+          - Directory on the node for data that the collection keeps between runs.
         type: path
         default: /var/lib/nodenet
       kube_nat_remember:
         description:
-          - After a successful run with O(kube_nat_state=present), save the options
-            and the input of this task in O(kube_nat_state_dir). The node agent
-            uses them to restore the rules after a reboot or a flush, see M(metal.nodenet.node_agent).
-          - With O(kube_nat_state=absent), delete what was saved. With O(kube_nat_families),
-            the other family stays saved.
-          - With V(false), what an earlier task has saved stays, and the node agent
-            returns to it. If that would undo this task, the module warns, also
-            in check mode and if the rules do not change.
-          - The task reports a change if the saved configuration changes, even if
-            the rules do not.
+          - Save the options and the input in O(kube_nat_state_dir), so that the
+            node agent can restore the rules after a reboot or a flush.
         type: bool
         default: false
       kube_nat_guard:
@@ -336,62 +294,23 @@ argument_specs:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the
             node. The module writes only while this guard is armed. A configuration
             saved with O(kube_nat_remember) becomes valid when the run is confirmed.
-          - With or without this option, the module never writes while the guard
-            of another run is armed.
         type: str
       kube_nat_expect_plan:
         description:
           - The C(plan_sha256) of an earlier run in check mode. If the module would
             now change anything else, it fails before it writes, and in check mode
             too. Use it to apply exactly the changes that were reviewed.
-          - An empty string stands for a plan without changes. A run that has nothing
-            to change always succeeds.
         type: str
       kube_nat_saves:
         description:
-          - Compare saved rules, such as those in a support bundle, with the desired
-            state, instead of the rules of this machine. Nothing else is read from
-            this machine. Only for check mode with O(kube_nat_state=present).
-          - The common path of the node's files without their suffixes. With V(/tmp/bundle/node-1),
-            the module reads C(/tmp/bundle/node-1.iptables-save), C(/tmp/bundle/node-1.ip6tables-save)
-            and C(/tmp/bundle/node-1.ipset-save). They contain the output of the
-            commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet
-            counters are ignored. C(docs/files.md) lists other names and forms that
-            are accepted.
-          - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output
-            of C(nft list ruleset).
-          - IPv6 is skipped, with a warning, if its file is missing or empty. A
-            module that manages IP sets reports C(not_compared) if their file is
-            missing.
-          - The file name is the default for the option C(node_name).
+          - Compare saved rules instead of those of this machine, in check mode.
+            The value is the path of the files without their suffixes.
         type: path
       kube_nat_refuse:
         description:
-          - Effects on new connections that a run must not have. If the plan has
-            one of them, the module fails before it writes, and in check mode too.
-            Without this option, C(traffic) in check mode shows the effects of a
-            plan.
-          - V(losses) - connections fail that could work before, whatever the effect.
-            The module knows only its own changes on its own node, so a floating
-            IP that moves to another node is a loss, too.
-          - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections
-            before, or they were forwarded. Now they are dropped, rejected, or keep
-            a destination that no rule translates.
-          - V(unblocked) - connections to service addresses that nothing serves
-            were dropped or rejected before. Now the node forwards them, so that
-            they can loop between node and router.
-          - V(unmasqueraded) and V(masqueraded) - the receiver sees another source
-            address than before.
-          - V(endpoints) - other endpoints get the connections, or in other proportions.
-          - V(affinity) - clients begin or cease to keep their endpoint.
-          - V(delivered) - connections arrive that were dropped, rejected or not
-            translated before.
-          - V(refused) - connections that did not arrive before are rejected instead
-            of dropped, or the reverse.
-          - V(unknown) - a new rule has a target that the module cannot evaluate.
-          - The check compares all destinations that the plan affects. If it cannot
-            finish, for example because its budget is used up, the module also fails
-            before it writes.
+          - Effects on new connections that a run must not have. For example, with
+            V(losses) the task fails before it writes if connections would fail
+            that could work before.
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
             V(delivered), V(refused), V(losses).
@@ -400,14 +319,7 @@ argument_specs:
       kube_nat_mode:
         description:
           - The mode of kube-proxy whose rules the module creates. V(nftables) needs
-            O(kube_nat_layout=1.33) or newer, and C(nft).
-          - With V(auto), it is the mode of the kube-proxy that runs on the node.
-            If none answers, the module uses the last-applied configuration, the
-            ConfigMap C(kube-system/kube-proxy) in O(kube_nat_cluster), and the
-            rules on the node, in this order. If no source provides it, the mode
-            is V(iptables).
-          - With O(kube_nat_state=gathered), V(auto) is the mode of the rules on
-            the node. With O(kube_nat_state=absent), it stands for both modes.
+            O(kube_nat_layout=1.33) or newer, and C(nft). V(auto) detects it.
         type: str
         choices:
           - auto
@@ -419,12 +331,7 @@ argument_specs:
           - The feature gates of kube-proxy that change its rules, each with V(true)
             or V(false). For example, C(AllowServiceExternalIPs) with V(false) gives
             the external IPs of Services no rules. C(docs/detection.md) lists the
-            gates. Other names are an error.
-          - Detected by default. Here, the ConfigMap comes before the last-applied
-            configuration. C(detected) has this option only if a gate differs from
-            its default.
-          - If you set this option, the gates that it does not name have the defaults
-            of O(kube_nat_layout).
+            gates. Other names are an error. Detected by default.
         type: dict
       other variables:
         description:

@@ -27,6 +27,8 @@ from types import ModuleType
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
@@ -251,6 +253,8 @@ def node(backend: str = "nft", mode: str = "iptables") -> Iterator[Node]:
 
 
 def _run_module(module: ModuleType, check: bool, arguments: Mapping[str, Any]) -> None:
+    if module.__name__.rpartition(".")[2] in MODULE_ORDER:
+        arguments = packed(arguments)
     # A process that has imported Ansible's controller displays the warnings of a module, and does not return them.
     with contextlib.redirect_stderr(sys.stdout), patch_module_args(
             {**arguments, "_ansible_check_mode": check, "_ansible_diff": True}):

@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import os
 import re
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,6 +15,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import public_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import (
@@ -234,5 +237,17 @@ def _rendered(file: str) -> set[str]:
 
 def test_the_options_of_all_modules_are_documented_as_they_are() -> None:
     documented = yaml.safe_load(ModuleDocFragment.DOCUMENTATION)["options"]
-    assert {name: {key: value for key, value in option.items() if key != "description"}
-            for name, option in documented.items()} == RunOptions.argument_spec()
+    assert {name: {key: value for key, value in option.items() if key not in ("description", "version_added")}
+            for name, option in documented.items()} == public_arguments(
+        {"argument_spec": RunOptions.argument_spec()})["argument_spec"]
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize("module", ["kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block"])
+def test_a_page_of_ansible_doc_is_short_and_opens_with_what_a_task_does(module: str) -> None:
+    page = subprocess.run(["ansible-doc", f"metal.nodenet.{module}"], stdin=subprocess.DEVNULL, capture_output=True,
+                          text=True, check=True, env={**os.environ, "COLUMNS": "80"}).stdout
+    opening = " ".join(page.partition("OPTIONS")[0].split())
+    assert all(words in opening for words in ("needs root", "replaces all earlier rules", "gone after a reboot"))
+    assert len(page.splitlines()) <= 600 and page.count("Internal.") == 1

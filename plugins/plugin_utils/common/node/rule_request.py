@@ -64,7 +64,7 @@ class RuleRequest(NamedTuple):
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         if is_of_collection:
             result = alike_on_all_nodes(result)
-        if "cluster_sha256" in arguments:
+        if source:
             # Messages name the user's files, not the copy on the node.
             given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
             return rewrite_messages(result, lambda text: options.name_variables(text.replace(sent, given)))

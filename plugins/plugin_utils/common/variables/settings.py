@@ -25,6 +25,7 @@ from ansible.utils.display import Display
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, is_blank, read_blanks
 from ....module_utils.commands.arguments import ARGUMENTS
+from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ....module_utils.commands.rule_modules import mode_after
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
@@ -65,8 +66,7 @@ _SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
-_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks", "cluster_read_at",
-             "expect_followed", "keep_reachable", "cluster_versions", "named_pods", "pod_addresses", "leave_to_owner")
+_INTERNAL = (*INTERNAL_OPTIONS, "kube_proxy_mode", "exclusive")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.

@@ -317,8 +317,7 @@ def test_state_absent_installs_neither_prerequisites_nor_units(fleet: Fleet) -> 
 # ---- kube_nat and calico_nat ----
 
 #: Options that the action plugins and the role node set, not the user. A role always has all entries of a node.
-INTERNAL = {"cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive", "blanks", "cluster_read_at",
-            "expect_followed", "keep_reachable", "cluster_versions", "named_pods", "pod_addresses", "leave_to_owner"}
+INTERNAL = {"internal", "kube_proxy_mode", "exclusive"}
 MODULES = {"kube_nat": ["kube_nat_chains"],
            "calico_nat": ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"]}
 #: Options without a variable of the same name: calico_nat_expect_plans has the plans of all modules.
