@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Access to the fields of Kubernetes objects and options, with errors that name the object, the field and the value.
 
-An invalid field is an error. A value that kube-proxy or Felix would ignore is ignored here too, with a warning.
+Values get Ansible's conversions. An invalid field is an error.
+A value that kube-proxy or Felix would ignore is ignored here too, with a warning.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from ..messages import short_repr
+from .conversions import as_flag, as_list, as_number, as_text
 from .misspellings import meant_key
 
 #: How deep Lists can be nested in Lists.
@@ -101,7 +103,7 @@ class FieldReader:
 
     def texts(self, parent: Mapping[str, Any], key: str, field: str) -> list[str]:
         """Return a list of strings; empty if it is missing or null."""
-        value = self.sequence(parent, key, field)
+        value = self.sequence({key: as_list(parent.get(key))}, key, field)
         for index, entry in enumerate(value):
             if not isinstance(entry, str):
                 raise self.error(f"{field}[{index}]", entry, "is not a string")
@@ -125,6 +127,10 @@ class FieldReader:
             raise self.error(field, value, "is not a string")
         return value
 
+    def name_in(self, parent: Mapping[str, Any], key: str, field: str) -> str:
+        """Return a name, which YAML may have read as a number; empty if it is missing or null."""
+        return self.text({key: as_text(parent.get(key))}, key, field)
+
     def choice(self, parent: Mapping[str, Any], key: str, field: str, allowed: tuple[str, ...]) -> str:
         """Return one of the allowed strings; the first of them if the field is missing, null or empty."""
         value = parent.get(key) or allowed[0]
@@ -134,7 +140,7 @@ class FieldReader:
 
     def flag(self, parent: Mapping[str, Any], key: str, field: str, default: bool) -> bool:
         """Return a boolean; the default if it is missing or null."""
-        value = parent.get(key)
+        value = as_flag(parent.get(key))
         if value is None:
             return default
         if not isinstance(value, bool):
@@ -143,7 +149,7 @@ class FieldReader:
 
     def number(self, parent: Mapping[str, Any], key: str, field: str, minimum: int, maximum: int) -> int:
         """Return an integer of a range; 0 if it is missing, null or 0."""
-        value = parent.get(key)
+        value = as_number(parent.get(key))
         if value is None:
             return 0
         # In Python, True is an integer.
@@ -160,12 +166,12 @@ class KubernetesObject(FieldReader):
     def __init__(self, kind: str, raw: Mapping[str, Any], warnings: list[str], namespaced: bool = True) -> None:
         super().__init__(kind, raw, warnings)
         meta = self.mapping(raw, "metadata", "metadata")
-        name = meta.get("name")
+        name = as_text(meta.get("name"))
         if not is_name(name):
             raise self.error("metadata.name", name, "is not a valid name")
         self.name = str(name)
         if namespaced:
-            namespace = meta.get("namespace") or "default"
+            namespace = as_text(meta.get("namespace")) or "default"
             if not is_name(namespace):
                 raise self.error("metadata.namespace", namespace, "is not a valid name")
             self.namespace = str(namespace)

@@ -10,6 +10,7 @@ from itertools import chain
 from typing import Any
 
 from ..messages import one_line, short_repr
+from .conversions import as_flag
 from .kept_fields import FLOATING_IPS_ANNOTATION
 from .lenient import mappings_among, value_at
 from .reduce import KUBEADM_KIND, PROXY_CONFIG_KIND, is_proxy_config, proxy_config_keys, proxy_config_text
@@ -35,7 +36,7 @@ def unused_input(by_kind: _ByKind) -> Iterator[str]:
 
 
 def _of_installations(by_kind: _ByKind) -> Iterator[str]:
-    pools = [(value_at(pool, "spec", "cidr"), bool(value_at(pool, "spec", "natOutgoing")))
+    pools = [(value_at(pool, "spec", "cidr"), bool(as_flag(value_at(pool, "spec", "natOutgoing"))))
              for pool in by_kind.get("IPPool", ())]
     for item in by_kind.get("Installation", ()):
         for pool in mappings_among(value_at(item, "spec", "calicoNetwork", "ipPools")):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import chain
 from typing import Any
 
@@ -19,8 +20,10 @@ from ..entries.listing import Listing
 from ..options import BPF, FloatingIPOptions
 from .chains import absent_rules, desired_rules, mappings_in
 from .named_pods import inline_floating_ips
-from .objects import FloatingIP, named_mappings, read_endpoints, read_mappings
+from .objects import FloatingIP, named_mappings, read_endpoints, read_mappings, split_bare_addresses
 
+#: Selects a floating IP for removal, wherever it leads.
+_ANY_TARGET = {"internal": None, "endpoint": None}
 # These read the rules of both dataplanes.
 _hairpin = re.compile(r"(?:-s|saddr) ([0-9a-f.:]+)[/ ].* (?:--to-source|snat to) ([0-9a-f.:]+)(?: |$)").search
 _metadata_server = re.compile(r" (?:--to-destination|dnat to) ([0-9.]+:\d+)").search
@@ -28,6 +31,14 @@ _is_random = re.compile(r"--random-fully|fully-random").search
 
 
 def _read(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
+    if options.state != "absent" or not options.mappings:
+        return _read_complete(options, objects, warnings)
+    addresses, mappings = split_bare_addresses(options.mappings)
+    entries = _read_complete(replace(options, mappings=mappings), objects, warnings).entries
+    return Contents({**entries, **{address.text: [_ANY_TARGET] for address in addresses}})
+
+
+def _read_complete(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
     if options.mappings is None:
         exported = chain(*objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values())
         endpoints = exported if options.objects is None else options.objects
@@ -65,7 +76,7 @@ def _entry_of(floating: FloatingIP) -> dict[str, Any]:
 
 def _is_same(mapping: Mapping[str, Any], removed: Mapping[str, Any]) -> bool:
     key = "internal" if removed["internal"] else "endpoint"
-    return bool(mapping[key] == removed[key])
+    return removed == _ANY_TARGET or bool(mapping[key] == removed[key])
 
 
 def _parse(listing: Listing) -> Contents:

@@ -28,7 +28,14 @@ from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
 from .named_pods import inline_floating_ips, passing_name_warnings, released_addresses, stale_warnings
-from .objects import FloatingIP, named_mappings, node_address_warnings, read_endpoints, read_mappings
+from .objects import (
+    FloatingIP,
+    named_mappings,
+    node_address_warnings,
+    read_endpoints,
+    read_mappings,
+    split_bare_addresses,
+)
 from .pod_directory import PodDirectory
 
 
@@ -63,7 +70,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
 def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
                  warnings: list[str]) -> tuple[list[FloatingIP], list[str]]:
     if not options.has_desired_state:
-        return read_mappings(options.mappings or ())
+        return read_mappings(split_bare_addresses(options.mappings or ())[1])
     if names_of_pods(options.mappings) and options.named_pods is None:
         objects = cluster_objects(options, objects, warnings)
     # The controller compares the mappings with a file that it has sent.

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ...cluster.fields import FieldReader, KubernetesObject, ObjectError, flatten_lists, is_name
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION
@@ -75,6 +75,17 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
         found.append(FloatingIP(external, internal, item.text(raw, "endpoint", "endpoint") or place,
                                 is_named=bool(raw.get("is_named"))))
     return found, warnings
+
+
+def split_bare_addresses(raws: Iterable[Any]) -> tuple[list[Address], list[Any]]:
+    """Return the addresses of the mappings that have only ``external``, and the other mappings. For a removal."""
+    addresses, others = [], []
+    for place, raw in flatten_lists("mappings", raws):
+        if raw.get("internal") is None and raw.get("endpoint") is None:
+            addresses.append(read_address(FieldReader(place, raw, []), "external", raw.get("external")))
+        else:
+            others.append(raw)
+    return addresses, others
 
 
 def named_mappings(raws: Iterable[object], warnings: list[str]) -> Iterator[NamedMapping]:

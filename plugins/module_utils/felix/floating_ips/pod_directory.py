@@ -18,6 +18,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from ...cluster.conversions import as_flag
 from ...cluster.fields import KubernetesObject, ObjectError
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
 from ...cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read
@@ -158,7 +159,7 @@ def _nodes_of_addresses(kinds: Mapping[str, Sequence[Any]]) -> Iterator[tuple[st
         node = str(spec.get("node") or "")
         yield from ((address, node) for address in _addresses(list_or_empty(spec.get("ipNetworks"))))
     for pod in kinds["Pod"]:
-        if not value_at(pod, "spec", "hostNetwork"):
+        if not as_flag(value_at(pod, "spec", "hostNetwork")):
             node = str(value_at(pod, "spec", "nodeName") or "")
             yield from ((address, node) for address in _running_addresses(pod))
 
@@ -215,7 +216,7 @@ def _current_endpoints(slices: Iterable[Any], namespaces: set[str]) -> dict[str,
 
 def _current(endpoints: Sequence[Any], has_pods: bool) -> Sequence[Any]:
     """Endpoints lag behind. Some can be those of an earlier pod with this name, whose address is in use again."""
-    current = [endpoint for endpoint in endpoints if not value_at(endpoint, "conditions", "terminating")]
+    current = [endpoint for endpoint in endpoints if not as_flag(value_at(endpoint, "conditions", "terminating"))]
     return current if current or has_pods else endpoints
 
 

@@ -56,7 +56,7 @@ def read_slice(item: ProxyObject, version: ProxyVersion) -> dict[str, dict[Servi
     The result is empty for slices that kube-proxy ignores: those without a Service, with an excluded label, or of type
     FQDN. Raises :class:`ObjectError`.
     """
-    service = item.text(item.labels, SERVICE_LABEL, f"metadata.labels[{SERVICE_LABEL}]")
+    service = item.name_in(item.labels, SERVICE_LABEL, f"metadata.labels[{SERVICE_LABEL}]")
     if not service or not version.excluded_slice_labels.isdisjoint(item.labels):
         return {}
     family = _FAMILIES.get(item.text(item.raw, "addressType", "addressType"))
@@ -88,9 +88,7 @@ def _ports(item: ProxyObject) -> list[tuple[str, str, int]]:
             item.warn(f"{field}.port", raw["port"], "is ignored, because it is not an integer from 1 to 65535")
             continue
         port = item.port(raw, "port", f"{field}.port")
-        if raw.get("name") is None:
-            item.warn(f"{field}.name", None, 'is missing, so the port is ignored. An unnamed port has the name ""')
-        elif port:
+        if port:
             ports.append((item.port_name(raw, f"{field}.name"), protocol, port))
     return ports
 
@@ -101,7 +99,7 @@ def _addresses(item: ProxyObject, version: ProxyVersion, family: str) -> list[_A
     for index, raw in enumerate(item.mappings(item.raw, "endpoints", "endpoints")):
         addresses = raw.get("addresses")
         if not isinstance(addresses, list):
-            addresses = item.sequence(raw, "addresses", f"endpoints[{index}].addresses")
+            addresses = item.texts(raw, "addresses", f"endpoints[{index}].addresses")
         if not addresses:
             continue
         if len(addresses) > 1 and not warned:

@@ -30,7 +30,7 @@ class ProxyObject(KubernetesObject):
 
     def port_name(self, parent: Mapping[str, Any], field: str) -> str:
         """Return the name of a port; empty if it has none."""
-        name = self.text(parent, "name", field)
+        name = self.name_in(parent, "name", field)
         if name and not _port_name(name):
             raise self.error(field, name, "is not a valid port name")
         return name

@@ -152,8 +152,10 @@ def _cluster_ips(item: ProxyObject, spec: Mapping[str, Any]) -> dict[str, str]:
     texts = item.texts(spec, "clusterIPs", "spec.clusterIPs") or [first]
     families = item.texts(spec, "ipFamilies", "spec.ipFamilies")
     if not families:
-        address = item.address("spec.clusterIP", first)
-        return {address.family: address.text} if address else {}
+        # The API server takes the families from the addresses.
+        addresses = [item.address("spec.clusterIP", first),
+                     *(item.address("spec.clusterIPs[1]", text) for text in texts[1:2])]
+        return {address.family: address.text for address in reversed(addresses) if address}
     ips: dict[str, str] = {}
     for index, (name, text) in enumerate(zip(families, texts)):
         family = _FAMILIES.get(name)

@@ -384,9 +384,12 @@ def test_the_empty_name_of_a_port_is_a_value(role):
                 "kube_nat_endpoint_slices": [replaced(DB_SLICE, ("ports", 0, "name"), name)]}
 
     role.apply(inventory("http"))
-    role.apply(inventory(""))
-    assert role.run(KUBE, role.options(inventory(None))[KUBE])["msg"].startswith(
+    lost = {**inventory("http"), "kube_nat_endpoint_slices": inventory(None)["kube_nat_endpoint_slices"]}
+    assert role.run(KUBE, role.options(lost)[KUBE])["msg"].startswith(
         "kube_nat_endpoint_slices[0].ports[0].name is null")
+    role.apply(inventory(""))
+    # The empty name is the default.
+    role.apply(inventory(None))
 
 
 @pytest.mark.slow

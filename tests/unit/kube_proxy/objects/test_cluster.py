@@ -52,13 +52,13 @@ def with_value(source: Any, path: str, value: object) -> Any:
         ("spec.ports.0", "80", "spec.ports[0]"),
         ("spec.ports.0.port", 0, "spec.ports[0].port"),
         ("spec.ports.0.port", 65536, "spec.ports[0].port"),
-        ("spec.ports.0.port", "80", "spec.ports[0].port"),
+        ("spec.ports.0.port", "http", "spec.ports[0].port"),
         ("spec.ports.0.port", True, "spec.ports[0].port"),
         ("spec.ports.0.port", None, "spec.ports[0].port"),
         ("spec.ports.0.nodePort", -1, "spec.ports[0].nodePort"),
         ("spec.ports.0.protocol", "ICMP", "spec.ports[0].protocol"),
         ("spec.ports.0.name", "a'b", "spec.ports[0].name"),
-        ("spec.externalIPs", "1.2.3.4", "spec.externalIPs"),
+        ("spec.externalIPs", "", "spec.externalIPs"),
         ("spec.externalIPs", [1], "spec.externalIPs[0]"),
         ("spec.ipFamilies", ["IPv5"], "spec.ipFamilies[0]"),
         ("spec.sessionAffinity", "Cookie", "spec.sessionAffinity"),
@@ -86,9 +86,9 @@ def test_invalid_services_are_reported(path: str, value: object, field: str) -> 
         ("ports.0.protocol", "tcp", "ports[0].protocol"),
         ("ports.0.name", "a b", "ports[0].name"),
         ("endpoints.0", "10.0.0.1", "endpoints[0]"),
-        ("endpoints.0.addresses", "10.0.0.1", "endpoints[0].addresses"),
+        ("endpoints.0.addresses", "[10.0.0.1]", "endpoints[0].addresses"),
         ("endpoints.0.addresses.0", 1, "endpoints[0].addresses[0]"),
-        ("endpoints.0.conditions", {"ready": "yes"}, "endpoints[0].conditions.ready"),
+        ("endpoints.0.conditions", {"ready": "maybe"}, "endpoints[0].conditions.ready"),
         ("endpoints.0.nodeName", 1, "endpoints[0].nodeName"),
         ("endpoints.0.hints", {"forZones": [{"name": 1}]}, "endpoints[0].hints.forZones[].name"),
     ],
@@ -143,11 +143,23 @@ def test_defaults() -> None:
     assert cluster.warnings == ()
 
 
-def test_slice_ports_without_a_name_are_ignored_and_reported() -> None:
-    unnamed = endpoint_slice("10.0.0.1", port_name=None)
-    assert read(unnamed).endpoints[IPV4] == {}
-    assert "ports[0].name" in read(unnamed).warnings[0]
-    assert read(endpoint_slice("10.0.0.1", port_name="")).endpoints[IPV4] != {}
+def test_objects_get_the_defaults_of_the_api_server() -> None:
+    assert read(endpoint_slice("10.0.0.1", port_name=None)) == read(endpoint_slice("10.0.0.1", port_name=""))
+    addresses = ["10.96.0.10", "fd00::10"]
+    assert read(service(clusterIPs=addresses, ipFamilies=None)) == read(
+        service(clusterIPs=addresses, ipFamilies=["IPv4", "IPv6"]))
+
+
+@pytest.mark.parametrize(("item", "path", "given", "typed"), [
+    (service(), "spec.ports.0.port", "80", 80),
+    (service(), "spec.ports.0.name", 80, "80"),
+    (service(), "metadata.name", 7, "7"),
+    (service(), "spec.externalIPs", "192.0.2.1, 192.0.2.2", ["192.0.2.1", "192.0.2.2"]),
+    (endpoint_slice("10.0.0.1"), "ports.0.port", 8080.0, 8080),
+    (endpoint_slice("10.0.0.1"), "endpoints.0.addresses", "10.0.0.2", ["10.0.0.2"]),
+    (endpoint_slice("10.0.0.1"), "endpoints.0.conditions", {"ready": "No"}, {"ready": False})])
+def test_values_get_the_conversions_of_ansible(item: Any, path: str, given: object, typed: object) -> None:
+    assert read(with_value(item, path, given)) == read(with_value(item, path, typed))
 
 
 @pytest.mark.parametrize(
