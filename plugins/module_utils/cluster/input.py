@@ -23,6 +23,7 @@ from ..reconcile.states import ModuleOptions
 from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, GUARD, PENDING, PREVIOUS, StateDir
 from ..stored.format import StateError
 from .calico_locks import in_one_group
+from .corrections import correction_items, corrections_in
 from .fields import flatten_lists
 from .file import ClusterFileError, parse_items, read_file
 from .mistakes import find_mistakes, mistyped_kinds
@@ -102,6 +103,8 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
         warnings += _mistakes_in("cluster", items)
+        # A snapshot has its corrections already.
+        items = items if corrections_in(items) else [*items, *correction_items(items)]
     return in_one_group(items, warnings) if source.sha256 is None else items
 
 
@@ -200,11 +203,11 @@ def _remove(path: str) -> None:
         os.unlink(path)
 
 
-def inline_mistakes(option: str, values: Iterable[object]) -> list[str]:
+def inline_mistakes(option: str, values: Iterable[object], node_name: str = "") -> list[str]:
     """Return warnings about the objects and Lists in an option. Other values are skipped."""
     items = [item for _place, item in flatten_lists(option, [value for value in values if isinstance(value, dict)])]
-    return _mistakes_in(option, items) if items else []
+    return _mistakes_in(option, items, node_name) if items else []
 
 
-def _mistakes_in(option: str, items: Sequence[Any]) -> list[str]:
-    return [*mistyped_kinds(option, items), *find_mistakes(items)]
+def _mistakes_in(option: str, items: Sequence[Any], node_name: str = "") -> list[str]:
+    return [*mistyped_kinds(option, items), *find_mistakes(items, node_name)]

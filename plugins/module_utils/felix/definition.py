@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
+from ..cluster.misspelled_input import misspelling_check
 from ..netfilter.model import IPV4
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
@@ -40,7 +41,8 @@ def calico_module(name: str, options: type[_Options],
                             lambda family: render_state(absent_rules(family)),
                             partial(detect, absent_rules, adjust=adjust),
                             absent_part=lambda family: render_part(absent_rules(family)),
-                            observed_changes=partial(observed_dataplane, absent_rules), kept=_kept, **fields)
+                            observed_changes=partial(observed_dataplane, absent_rules), kept=_kept,
+                            input_check=misspelling_check, **fields)
 
 
 def _kept(options: CalicoOptions, _plan: DataplanePlan) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from typing import Any
 from ..cluster.input import ClusterFile, cluster_objects, node_name_of, with_inline_services
 from ..cluster.kinds import PROXY_KINDS, MissingKindError, describe_missing, missing_kinds
 from ..cluster.lenient import mappings_among
+from ..cluster.misspelled_input import misspelling_check
 from ..cluster.mistakes import find_mistakes
 from ..memo import NO_MEMO, Memo
 from ..messages import short_repr
@@ -25,7 +26,7 @@ from ..node_state.state import NodeState
 from ..option_table import AUTO
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
-from ..reconcile.definition import Detection, ModuleDefinition
+from ..reconcile.definition import Detection, LastParams, ModuleDefinition, PlanCheck
 from .arguments import ProxyParams
 from .checks import nearest_names, unreachable_frontends
 from .detect.detect import detect
@@ -67,7 +68,8 @@ def cluster_for(params: ProxyParams, objects: Sequence[Any] | None, warnings: li
     objects = (cluster_objects(params, objects, warnings) or ()) if source else ()
     if params.has_inline_data:
         warnings += find_mistakes([*_of_kind("Service", "services", params.services or ()),
-                                   *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())])
+                                   *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())],
+                                  node_name_of(params.node_name))
         objects, source = with_inline_services(objects, params.services, params.endpoint_slices), None
     cluster = read_cluster(objects, params.proxy_version)
     warnings += _check_kinds(objects, source, params.allow_empty)
@@ -137,6 +139,17 @@ def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[D
 
 def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
     return {**mode_named(params.mode).kept_in(plan, params.proxy_version), ORIGINS: params.origins}
+
+
+def _input_check(params: ProxyParams, objects: Sequence[Any] | None, context: RunContext,
+                 last_params: LastParams) -> PlanCheck:
+    checks = [make(params, objects, context, last_params) for make in (misspelling_check, vanished_services_check)]
+
+    def check_all(plans: Sequence[DataplanePlan]) -> None:
+        for check in filter(None, checks):
+            check(plans)
+
+    return check_all
 
 
 def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:
@@ -267,4 +280,4 @@ def _mask(text: str) -> int:
 KUBE_NAT_CHAINS = ModuleDefinition(
     "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
     needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review, kept=_kept,
-    observed_changes=observed_changes, input_check=vanished_services_check)
+    observed_changes=observed_changes, input_check=_input_check)

@@ -27,6 +27,7 @@ from .timings import PhaseTimer
 
 if TYPE_CHECKING:
     from .dataplane import DataplanePlan
+    from .definition import Task
 
 #: Table and name of a chain in which kube-proxy always has rules.
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
@@ -75,6 +76,10 @@ class RunContext:
         self.warnings: list[Message] = []
         #: See ``Detection.newer``.
         self.newer: NewerVersion | None = None
+        #: Set by ``detect_options``, so that a check can repeat the run with other input.
+        self.task: Task | None = None
+        #: A module's ``detect`` describes here a name in the task that matches nothing, and that costs a working rule.
+        self.misspelled_name = ""
         self._rules: list[CurrentRules] | None = None
 
     def with_options(self, changes: Mapping[str, Any]) -> RunContext:

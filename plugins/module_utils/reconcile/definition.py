@@ -119,9 +119,17 @@ class ModuleDefinition(Generic[Params_co]):
     #: Return old and new value of the options that the node itself shows to change, given parameters and plans.
     observed_changes: Callable[[Params_co, NodeState, Sequence[DataplanePlan]],
                                dict[str, tuple[Any, Any]]] = lambda _params, _node, _plans: {}
-    #: Return the check that stops a task whose input is incomplete; None if the input needs none. The second argument
-    #: has the objects in the cluster file. Audits, previews and the node agent make no such check.
+    #: Return the check that stops a task whose input is incomplete or misspelled; None if it needs none. The second
+    #: argument has the objects in the cluster file. Audits, previews and the node agent make no such check.
     input_check: Callable[[Params_co, Sequence[Any] | None, RunContext, LastParams], PlanCheck | None] | None = None
+
+
+class Task(NamedTuple):
+    """What a run starts with, before its options are detected."""
+
+    module: ModuleDefinition[Any]
+    options: ModuleOptions
+    earlier: EarlierRuns
 
 
 def earlier_runs_on(module: str, node: NodeState) -> EarlierRuns:

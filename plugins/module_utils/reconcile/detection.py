@@ -13,7 +13,7 @@ from ..finding import text_of
 from ..netfilter.errors import NetfilterError
 from .context import RunContext
 from .dataplane import PlanSummary
-from .definition import Detection, EarlierRuns, ModuleDefinition
+from .definition import Detection, EarlierRuns, ModuleDefinition, Task
 from .result import RunResult
 from .states import ModuleOptions
 
@@ -26,6 +26,7 @@ def detect_options(module: ModuleDefinition[_Params], params: _Params, context: 
     if context.options.saves:
         params = replace(params, node_name=params.node_name or context.node.hostname())
     context.read_ahead()
+    context.task = Task(module, params, earlier)
     return module.detect(params, context, earlier, objects)
 
 

@@ -31,7 +31,7 @@ _is_random = re.compile(r"--random-fully|fully-random").search
 
 
 def _read(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
-    if options.state != "absent" or not options.mappings:
+    if not (options.mappings and (options.removes_entries or options.state == "absent")):
         return _read_complete(options, objects, warnings)
     addresses, mappings = split_bare_addresses(options.mappings)
     entries = _read_complete(replace(options, mappings=mappings), objects, warnings).entries
@@ -45,7 +45,8 @@ def _read_complete(options: FloatingIPOptions, objects: Sequence[Any], warnings:
         floating_ips, input_warnings = read_endpoints(endpoints, node_name_of(options.node_name))
     else:
         floating_ips, input_warnings = inline_floating_ips(options, objects)
-    warnings += [*inline_mistakes("objects", options.objects or ()), *input_warnings]
+    warnings += [*inline_mistakes("objects", options.objects or (), node_name_of(options.node_name)),
+                 *input_warnings]
     entries = _without_local_pod(options)
     ignored = []
     for floating in floating_ips:

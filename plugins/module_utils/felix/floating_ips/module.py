@@ -27,7 +27,7 @@ from ..options import FloatingIPOptions
 from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
-from .named_pods import inline_floating_ips, passing_name_warnings, released_addresses, stale_warnings
+from .named_pods import inline_floating_ips, misspelled_pod, passing_name_warnings, released_addresses, stale_warnings
 from .objects import (
     FloatingIP,
     named_mappings,
@@ -57,7 +57,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
         floating_ips, object_warnings = _of_mappings(options, objects, warnings)
     if cluster or endpoints:
         _refuse_loss(options, (objects or ()) if cluster else endpoints or (), context)
-    warnings += [*inline_mistakes("objects", options.objects or ()),
+    warnings += [*inline_mistakes("objects", options.objects or (), node_name_of(options.node_name)),
                  *node_address_warnings(floating_ips, context.node.addresses())]
 
     def desired(family: str, random_fully: bool) -> tuple[ManagerRules, list[str]]:
@@ -122,6 +122,7 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
     found = _AS_FELIX.detect(task, context, earlier, objects)
     if task.state == "present" and names_of_pods(task.mappings) and not found.not_compared:
         released = released_addresses(found.params, found.objects or (), context, earlier)
+        context.misspelled_name = misspelled_pod(found.params, found.objects or (), context, earlier)
         # An audit copies the facts to JSON.
         context.node.facts[RELEASED] = sorted({*context.node.facts.get(RELEASED, ()), *released})
     return found

@@ -132,6 +132,24 @@ def released_addresses(options: FloatingIPOptions, objects: Sequence[Any], conte
     return released
 
 
+def misspelled_pod(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext,
+                   earlier: EarlierRuns) -> str:
+    """Describe a mapping whose pod the export lacks, while its rule leads to a pod that runs; empty if there is none.
+
+    A name that the last run had is not misspelled: that pod is gone, and another one has its address.
+    """
+    unplaced = [(located.mapping, old) for located, old in _leaving(options, objects, context) if not located.internal]
+    if not (unplaced and options.enabled) or options.removes_entries:
+        return ""
+    exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
+    running, last_names = {*(options.pod_addresses or ()), *exported.names_by_address()}, _last_names(earlier)
+    for (external, pod, place), old in unplaced:
+        if old in running and not exported.find(pod).node and last_names.get(external.text) != pod:
+            return (f"{place}: endpoint: {pod!r} is no running pod in the cluster's objects, and the floating IP "
+                    f"{external.text} leads to a pod that runs, at {old}.")
+    return ""
+
+
 def _last_names(earlier: EarlierRuns) -> dict[str, str]:
     """Return the pod that each floating IP has followed in the last run; an empty name if it had an address."""
     recorded = value_at(earlier.record, "params", "mappings")

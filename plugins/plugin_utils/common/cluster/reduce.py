@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import yaml
 from ansible.utils.display import Display
 
+from ....module_utils.cluster.corrections import correction_items
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ....module_utils.cluster.kinds import kinds_read, with_markers
@@ -59,7 +60,8 @@ def reduce_files(sources: Sequence[str], folder: str, log: Callable[[str], None]
 def reduce_objects(items: list[Any]) -> list[Any]:
     """Return the objects and fields that modules read, with kube-proxy's configuration as JSON.
 
-    Nodes cannot read YAML. An invalid configuration stays as it is, and modules ignore it.
+    Nodes cannot read YAML. An invalid configuration stays as it is, and modules ignore it. Objects with
+    misspellings also get their corrections.
     """
     reduced = reduce_items(items)
     for item in filter(is_proxy_config, reduced):
@@ -68,7 +70,7 @@ def reduce_objects(items: list[Any]) -> list[Any]:
         with suppress(yaml.YAMLError, ValueError, TypeError, IndexError, RecursionError):
             if isinstance(text, str):
                 data[PROXY_CONFIG_KEY] = json.dumps(parse_yaml(text.encode())[0], sort_keys=True)
-    return reduced
+    return [*reduced, *correction_items(items)]
 
 
 def proxy_configuration(config_map: dict[str, Any]) -> dict[str, Any] | None:

@@ -19,7 +19,7 @@ from ....module_utils.cluster.calico_locks import in_one_group
 from ....module_utils.cluster.file import ClusterFileError, decompress, list_items, object_identity, read_file
 from ....module_utils.cluster.kept_fields import MARKER_KIND
 from ....module_utils.cluster.listing import RESOURCES
-from ....module_utils.cluster.mistakes import meant_kind, mistyped_kinds
+from ....module_utils.cluster.mistakes import kind_instead_of, meant_kind, mistyped_kinds
 from ....module_utils.cluster.reduce import reduce_items, with_proxy_config
 from ....module_utils.cluster.unused_input import WARNED_KINDS
 from ....module_utils.files.content import InputError, check_not_redacted
@@ -173,8 +173,8 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
     seen: dict[object, tuple[str, list[Any]]] = {}
     for path, item in found:
         identity = object_identity(item)
-        if identity is None or identity[1] == MARKER_KIND:
-            yield item  # The modules report invalid objects.
+        if identity is None or identity[1] == MARKER_KIND or kind_instead_of(item):
+            yield item  # The modules report invalid objects, and judge misspelled kinds.
             continue
         group = identity[0].rpartition("/")[0]
         if not kind_of(item) and identity[1] not in WARNED_KINDS and (

@@ -142,7 +142,7 @@ def test_a_name_that_the_next_rollout_ends_gets_a_warning(run, kind, text):
 @pytest.mark.parametrize("earlier", [NAMED, {**NAMED, "internal": OLD, "endpoint": "mail/smpt-0"}])
 def test_a_misspelled_name_is_a_loss(run, earlier):
     run([POD], [earlier])
-    result = run([POD], [{**NAMED, "endpoint": "mail/smpt-0"}], refuse=["losses"])
+    result = run([POD], [{**NAMED, "endpoint": "mail/smpt-0"}], refuse=["losses"], allow_empty=True)
     assert result["pods"] == [OLD] and "losses 1" in result["msg"]
 
 
