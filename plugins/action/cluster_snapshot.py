@@ -17,6 +17,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.cluster.calico_locks import in_one_group
+from ..module_utils.cluster.corrections import correction_items
 from ..module_utils.cluster.fields import ObjectError, is_name
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kept_fields import KEPT_FIELDS
@@ -108,7 +109,7 @@ class ActionModule(ActionBase):
             items = [*items, *audit.routing_objects()]
             read |= kinds_read(items)
         reduced = reduce_objects(items)
-        data = compress(source, with_markers(reduced, read))
+        data = compress(source, with_markers([*reduced, *_corrections(options, items)], read))
         note_versions(hashlib.sha256(data).hexdigest(), source, items)
         snapshot = folder.write(data, pods)
         with file_errors("dest"):
@@ -218,3 +219,8 @@ def _services(items: list[Any]) -> list[str]:
     """Return namespace and name of all services."""
     return [f"{item['metadata'].get('namespace') or 'default'}/{item['metadata']['name']}" for item in items
             if item["kind"] == "Service"]
+
+
+def _corrections(options: dict[str, Any], items: list[Any]) -> list[dict[str, Any]]:
+    """Return the items for the misspellings of a source. What the API returns is used as kube-proxy uses it."""
+    return correction_items(items) if options.get("api") is None else []

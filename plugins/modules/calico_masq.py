@@ -52,6 +52,7 @@ options:
       - Accept input without any pool. By default, the module fails in this case, because the cause is usually a failed
         read, and the run would stop all masquerading. An empty O(pools) needs this only on a node that has pools.
       - Also accept a O(cluster) without Nodes or without FelixConfiguration on a node whose rules depend on them.
+      - Also write input in which a misspelling would remove or redirect a rule. By default, the module fails.
     type: bool
     default: false
   nat_outgoing_address:

@@ -60,8 +60,8 @@ options:
       - Whether the task lists all floating IPs of the node. With V(true), the module removes all others, and
         O(state=absent) removes all its rules.
       - With V(false), the task adds, changes or removes only the floating IPs in its input. A mapping replaces the one
-        with the same external address. O(state=absent) removes a mapping if its pod matches, too. A name is looked up
-        only when its task runs.
+        with the same external address. O(state=absent) removes a mapping by that address. If you also give its pod,
+        that must match. A name is looked up only when its task runs.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         floating IPs.
     type: bool
@@ -74,6 +74,7 @@ options:
       - It is also needed if the node would lose floating IPs because O(cluster) has no FelixConfiguration that could
         enable them, and O(enabled) is not set.
       - It is not needed if the input has Pods and none of them has a floating IP, or if the node has no floating IPs.
+      - Also write input in which a misspelling would remove or redirect a rule. By default, the module fails.
     type: bool
     default: false
   enabled:
@@ -130,6 +131,13 @@ EXAMPLES = r"""
         internal: 10.244.1.5
     exclusive: false
   loop: [198.51.100.11, 198.51.100.12]
+
+- name: Remove one floating IP
+  metal.nodenet.floating_ip:
+    mappings:
+      - external: 198.51.100.12
+    exclusive: false
+    state: absent
 
 - name: Remove all rules of this module
   metal.nodenet.floating_ip:
@@ -257,7 +265,10 @@ from ..module_utils.felix.floating_ips.module import FLOATING_IP
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(**public_arguments(FLOATING_IP.options.module_arguments()), supports_check_mode=True)
+    arguments = public_arguments(FLOATING_IP.options.module_arguments())
+    # A task can remove an entry by its address alone. The variables of a role have whole entries.
+    del arguments["argument_spec"]["mappings"]["required_one_of"]
+    module = AnsibleModule(**arguments, supports_check_mode=True)
     run_module(module, with_single_entries(FLOATING_IP, FLOATING_IP_ENTRIES))
 
 

@@ -56,7 +56,7 @@ options:
         C(kubernetes.io/service-name) in C(metadata.labels) must have its name.
       - C(addressType) is V(IPv4) or V(IPv6), and is required.
       - C(ports) is a list. In each, C(name) and C(protocol) must be those of a port of the Service, and C(port) is the
-        port of the pods. If the port of the Service has no name, C(name) must be an empty string.
+        port of the pods.
       - C(endpoints) is a list with one entry for each pod. C(addresses) is a list with the address of the pod.
         C(nodeName) is its node, which the traffic policy V(Local) needs. C(conditions) can have C(ready), C(serving)
         and C(terminating), and by default the pod is ready. C(hints) can have C(forZones) and C(forNodes).
@@ -196,6 +196,7 @@ options:
       - Also accept input from which the Service C(default/kubernetes), or all Services of C(kube-system), have
         vanished. By default, the module fails if the node's rules or its last run had them, also in check mode. The
         cause is usually C(kubectl get) without C(-A).
+      - Also write input in which a misspelling would remove or redirect a rule. By default, the module fails.
     type: bool
     default: false
 """

@@ -60,6 +60,7 @@ options:
       - Unblock all addresses although O(cluster) or O(bgp_configuration) has no BGPConfiguration. By default, the
         module fails if the node blocks addresses, because the cause is usually an incomplete export.
       - Also reset O(action) on a node that rejects packets although O(cluster) has no FelixConfiguration.
+      - Also write input in which a misspelling would remove or redirect a rule. By default, the module fails.
     type: bool
     default: false
   action:

@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import Correction
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.versions import KindVersions, ObjectVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
@@ -158,6 +159,7 @@ def current_formats(folder):
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0]
                                                 for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
+    found[formats.CLUSTER_SNAPSHOT.name].add(f"correction: {' '.join(Correction._fields)}")
     for kind in (formats.CLUSTER_STAMPS, formats.SNAPSHOT_VERSIONS):
         found[kind.name].update(" ".join(packed._fields) for packed in (KindVersions, ObjectVersion))
     found[formats.POD_DIRECTORY.name].update(" ".join(kind._fields) for kind in (PodDirectory, PodLocation))

@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import correction_items
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import (
     compress_document,
@@ -50,7 +51,7 @@ def test_the_conditions_of_nodes_do_not_outdate_a_plan(tmp_path):
     assert not is_planned_input(plan, write("moved.json.gz"))
 
 
-@pytest.mark.parametrize("version", [4, CLUSTER_SNAPSHOT.version])
+@pytest.mark.parametrize("version", [4, 6, CLUSTER_SNAPSHOT.version])
 @pytest.mark.parametrize("system", [3, 19, 255], ids=["linux", "macos", "python-3.13"])
 def test_a_plan_stays_valid_on_a_controller_that_writes_another_gzip_header(tmp_path, version, system):
     items = reduce_items([service()])
@@ -62,3 +63,13 @@ def test_a_plan_stays_valid_on_a_controller_that_writes_another_gzip_header(tmp_
     assert is_planned_input(plan, str(tmp_path / "now.json.gz"))
     (tmp_path / "now.json.gz").write_bytes(compress_items(reduce_items([service("other")])))
     assert not is_planned_input(plan, str(tmp_path / "now.json.gz"))
+
+
+def test_a_plan_of_0_12_matches_objects_that_now_get_a_correction(tmp_path):
+    items = [service(externalIps=["192.0.2.1"])]
+    planned = compress_document({CLUSTER_SNAPSHOT.key: 6, "apiVersion": "v1", "kind": "List",
+                                 "items": reduce_items(items)})
+    [correction] = correction_items(items)
+    (tmp_path / "now.json.gz").write_bytes(compress_items([*reduce_items(items), correction]))
+    plan = {"snapshot": {"sha256": hashlib.sha256(planned).hexdigest(), "path": "deleted", "format": 6}}
+    assert is_planned_input(plan, str(tmp_path / "now.json.gz"))

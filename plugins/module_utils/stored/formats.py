@@ -85,7 +85,8 @@ RUNTIME_RECORD = Format("runtime record", [dict])
 #: Version 4 adds what the checks of the pod network read, and in archives the workloads.
 #: Version 5 adds ``nftablesMarkMask`` of a FelixConfiguration.
 #: Version 6 adds BGPPeers, and the mesh and the port of a BGPConfiguration.
-CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], key="nodenet_format")
+#: Version 7 adds the items of ``cluster/corrections.py``.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict, dict], key="nodenet_format")
 
 # Only on the controller.
 #: Version 3 adds ``losses``. An older plan counts as one that has shown none.

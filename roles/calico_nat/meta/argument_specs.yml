@@ -46,6 +46,8 @@ argument_specs:
             only on a node that has pools.
           - Also accept a O(calico_nat_cluster) without Nodes or without FelixConfiguration
             on a node whose rules depend on them.
+          - Also write input in which a misspelling would remove or redirect a rule.
+            By default, the module fails.
         type: bool
         default: false
       calico_nat_masq_exclusions:
@@ -459,6 +461,8 @@ argument_specs:
             is not set.
           - It is not needed if the input has Pods and none of them has a floating
             IP, or if the node has no floating IPs.
+          - Also write input in which a misspelling would remove or redirect a rule.
+            By default, the module fails.
         type: bool
         default: false
       calico_nat_service_loop_block_allow_empty:
@@ -468,6 +472,8 @@ argument_specs:
             addresses, because the cause is usually an incomplete export.
           - Also reset O(calico_nat_service_loop_block_action) on a node that rejects
             packets although O(calico_nat_cluster) has no FelixConfiguration.
+          - Also write input in which a misspelling would remove or redirect a rule.
+            By default, the module fails.
         type: bool
         default: false
       other variables:

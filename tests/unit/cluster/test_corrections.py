@@ -9,7 +9,10 @@ import json
 
 import pytest
 from ansible.module_utils.parsing.convert_bool import BOOLEANS, boolean
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import find_corrections
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import (
+    correction_items,
+    find_corrections,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.misspellings import is_mistyped_name
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
@@ -32,9 +35,10 @@ def test_a_misspelling_below_another_one_is_corrected_in_a_copy():
 
 
 def test_a_snapshot_keeps_its_corrections_when_it_is_reduced_again():
-    reduced = reduce_objects([service(externalIps=["198.51.100.7"])])
-    assert reduced[-1]["meant"][0]["spec"]["externalIPs"] == ["198.51.100.7"]
-    assert reduce_objects(reduced) == reduced
+    items = [service(externalIps=["198.51.100.7"])]
+    [correction] = correction_items(items)
+    assert correction["meant"][0]["spec"]["externalIPs"] == ["198.51.100.7"]
+    assert correction_items([*reduce_objects(items), correction]) == [correction]
 
 
 @pytest.mark.parametrize(("name", "known", "has_siblings", "expected"), [

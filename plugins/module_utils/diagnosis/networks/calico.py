@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
+from ...cluster.conversions import as_flag
 from ...cluster.kept_fields import CALICO_PREFIX
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...netfilter.model import IPV4, IPV6
@@ -150,7 +151,8 @@ class Calico(Cni):
         size, uses = spec.get("blockSize"), spec.get("allowedUses")
         if not isinstance(size, int) or not 0 < size <= (128 if self.family == IPV6 else 32):
             size = _BLOCK_SIZES[self.family]
-        return PodPool(name, spec["cidr"], network_ranges(spec["cidr"]), nat_outgoing=spec.get("natOutgoing") is True,
+        return PodPool(name, spec["cidr"], network_ranges(spec["cidr"]),
+                       nat_outgoing=as_flag(spec.get("natOutgoing")) is True,
                        tunnel=tunnel, is_cross_subnet=modes.get(tunnel) == "CrossSubnet", block_size=size,
                        is_disabled=spec.get("disabled") is True,
                        is_for_pods=not uses or not isinstance(uses, list) or "Workload" in uses,

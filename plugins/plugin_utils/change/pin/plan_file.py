@@ -91,7 +91,7 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
     version = plan["snapshot"].get("format")
     if version not in (1, 2, 3, 4) and _has_same_rules(str(plan["snapshot"].get("path")), planned, snapshot):
         return True
-    if version not in (1, 2, 3, 4, 5):
+    if version not in (1, 2, 3, 4, 5, 6):
         return _has_checksum(Path(snapshot).read_bytes(), planned)
     items = as_version(version, load_items(snapshot))
     documents = version_1.cluster_snapshots(items) if version == 1 else [

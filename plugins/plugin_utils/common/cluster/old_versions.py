@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from ....module_utils.cluster.corrections import CORRECTION_KIND
 from ....module_utils.cluster.kinds import kinds_read, without_markers
 from ....module_utils.cluster.reduce import keep_fields
 
@@ -33,7 +34,7 @@ _FIELDS = {
 
 def as_version(version: int, items: Iterable[Any]) -> list[Any]:
     """Return the items of a current snapshot without the kinds and fields of later versions."""
-    kept = list(items)
+    kept = [item for item in items if version >= 7 or item["kind"] != CORRECTION_KIND]
     if version < 6:
         kept = [_without(item, "BGPConfiguration", "nodeToNodeMeshEnabled", "listenPort") for item in kept
                 if "BGPPeer" not in kinds_read([item])]

@@ -60,8 +60,7 @@ def reduce_files(sources: Sequence[str], folder: str, log: Callable[[str], None]
 def reduce_objects(items: list[Any]) -> list[Any]:
     """Return the objects and fields that modules read, with kube-proxy's configuration as JSON.
 
-    Nodes cannot read YAML. An invalid configuration stays as it is, and modules ignore it. Objects with
-    misspellings also get their corrections.
+    Nodes cannot read YAML. An invalid configuration stays as it is, and modules ignore it.
     """
     reduced = reduce_items(items)
     for item in filter(is_proxy_config, reduced):
@@ -70,7 +69,7 @@ def reduce_objects(items: list[Any]) -> list[Any]:
         with suppress(yaml.YAMLError, ValueError, TypeError, IndexError, RecursionError):
             if isinstance(text, str):
                 data[PROXY_CONFIG_KEY] = json.dumps(parse_yaml(text.encode())[0], sort_keys=True)
-    return [*reduced, *correction_items(items)]
+    return reduced
 
 
 def proxy_configuration(config_map: dict[str, Any]) -> dict[str, Any] | None:
@@ -110,7 +109,8 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
         items = load_cluster(sources)
         for warning in find_mistakes(items):
             Display().warning(f"cluster: {source}: {warning}")
-        data = compress(f"cluster: {source}", with_markers(reduce_objects(items), kinds_read(items)))
+        reduced = [*reduce_objects(items), *correction_items(items)]
+        data = compress(f"cluster: {source}", with_markers(reduced, kinds_read(items)))
     write_private(target, data)
     sha256 = hashlib.sha256(data).hexdigest()
     write_pod_names(target + _NAMES, pod_names(items), sha256)

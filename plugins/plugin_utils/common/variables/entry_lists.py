@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.common.validation import check_type_list
 
+from ....module_utils.cluster.conversions import as_flag
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.messages import short_repr
 
@@ -117,7 +118,7 @@ def _claims(option: str, entry: Any) -> Iterator[_Claim]:
         field = "internal" if entry["internal"] else "endpoint"
         yield _Claim(f"floating IP {_canonical(entry['external'])}", field, _canonical(entry[field]))
     elif option == "pools" and "cidr" in entry:
-        yield _Claim(f"pool {_canonical(entry['cidr'])}", "masquerade", entry.get("masquerade") or False)
+        yield _Claim(f"pool {_canonical(entry['cidr'])}", "masquerade", as_flag(entry.get("masquerade")) or False)
 
 
 def _claims_of_object(kind: str, item: Mapping[str, Any]) -> Iterator[_Claim]:
@@ -126,7 +127,7 @@ def _claims_of_object(kind: str, item: Mapping[str, Any]) -> Iterator[_Claim]:
     content = {key: value for key, value in item.items() if key not in ("apiVersion", "kind", "metadata")}
     yield _Claim(f"{kind} {namespace}{metadata.get('name')}", "", [content, metadata.get("annotations") or {}])
     if kind == "IPPool" and isinstance(spec, dict):
-        yield _Claim(f"pool {_canonical(spec.get('cidr'))}", "masquerade", spec.get("natOutgoing") or False)
+        yield _Claim(f"pool {_canonical(spec.get('cidr'))}", "masquerade", as_flag(spec.get("natOutgoing")) or False)
 
 
 def _canonical(text: Any) -> str:

@@ -10,7 +10,6 @@ import random
 import string
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
     floating_ip,
@@ -230,8 +229,7 @@ def test_a_name_that_the_export_lacks_keeps_the_rule_of_a_running_pod(run):
     assert succeeded(run(module, options, export=[pod("other", "fd00:244::6")]))["changed"]
 
 
-def test_a_floating_ip_is_removed_by_its_address(node, run, monkeypatch):
-    monkeypatch.delitem(FloatingIPOptions.table()["mappings"].spec, "required_one_of", raising=False)
+def test_a_floating_ip_is_removed_by_its_address(node, run):
     module, options = INPUTS["mappings"]
     succeeded(run(module, options))
     bare = {"mappings": [{"external": "2001:DB8::10"}]}
