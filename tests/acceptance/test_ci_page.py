@@ -34,7 +34,8 @@ def shell(commands, folder, **variables):
 def new_repository(tmp_path_factory):
     """A repository with the files for both systems. Its inventory does not have the default name."""
     folder = tmp_path_factory.mktemp("ci") / "repository"
-    write_files(folder, {"molecule/nodenet/settings.yml": {"inventory": "prod/hosts.yml", "cluster": "cluster.json"}})
+    write_files(folder, {
+        "molecule/nodenet/config/settings.yml": {"inventory": "prod/hosts.yml", "cluster": "cluster.json"}})
     commands = SETUP.replace("CHECKOUT", str(TOP)) + SETUP.splitlines()[-1].replace("github", "gitlab")
     for ci in FILES:
         commands += f"\n{SETUP.splitlines()[-1].replace('github', ci)} -e nodenet_proposed=manifests"

@@ -37,8 +37,9 @@ OWN_PLAYBOOK = {
     "own/filters/ports.py": "class FilterModule:\n    def filters(self):\n        return {'port': {'logs': 514}.get}\n",
     "own/firewall/tasks/main.yml": [{"command": "iptables -I FORWARD -d 10.50.0.10 -p udp --dport {{ 'logs' | port }} "
                                                 "-j DROP"}],
-    "molecule/nodenet/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "playbook": "site.yml",
-                                      "tags": ["nodenet", "firewall"]}}
+    "molecule/nodenet/config/settings.yml": {
+        "inventory": "inventory.yml", "cluster": "cluster.json", "playbook": "site.yml",
+        "tags": ["nodenet", "firewall"]}}
 
 
 def blocks(language):

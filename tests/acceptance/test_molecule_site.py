@@ -28,7 +28,7 @@ CLUSTER = [
 SETTINGS = {"inventory": "inventory.yml", "cluster": "cluster.yml", "playbook": "site.yml"}
 REPOSITORY = {
     "cluster.yml": yaml.safe_dump_all(CLUSTER),
-    "molecule/nodenet/settings.yml": SETTINGS,
+    "molecule/nodenet/config/settings.yml": SETTINGS,
     "inventory.yml": {"nodes": {"hosts": {f"node{number}": {"asset_tag": f"A-{number}"} for number in NUMBERS}},
                       "edge": {"hosts": {"node4": None, "node5": None}}},
     "group_vars/all.yml": {
@@ -102,7 +102,7 @@ def test_replies_do_not_find_a_node_that_uses_the_address_of_another(molecule, t
     write_files(tmp_path, {"host_vars/node1.yml": {"calico_nat_masq_nat_outgoing_address": "192.0.2.12"},
                            "host_vars/node2.yml": {"calico_nat_masq_nat_outgoing_address": "192.0.2.13"},
                            "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}],
-                           "molecule/nodenet/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
+                           "molecule/nodenet/config/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
     assert failed_expectations(molecule, tmp_path, "to 192.0.2.12, which another node has") == {
         ("node1", "egress"), ("node2", "egress")}
 
@@ -117,7 +117,7 @@ def test_the_firewall_of_the_receiver_is_named_and_its_own_server_counts(molecul
     write_files(tmp_path, {"host_vars/node1.yml": {"node_expect": expect},
                            "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]},
                                         {"hosts": "node2", "gather_facts": False, "tasks": tasks}],
-                           "molecule/nodenet/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
+                           "molecule/nodenet/config/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
     assert failed_expectations(molecule, tmp_path, "on node2, dropped by the rule") == {
         ("node1", "port23"), ("node1", "masqueraded")}
 

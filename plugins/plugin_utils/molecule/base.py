@@ -18,7 +18,7 @@ import yaml
 from ...module_utils.cluster.lenient import list_or_empty, value_at
 from ...module_utils.messages import printable, short_repr
 from .checkout import Checkout
-from .settings import ScenarioError, Settings, read_settings
+from .settings import EARLIER_SETTINGS, SETTINGS, ScenarioError, Settings, find_settings, read_settings
 
 BASE = "NODENET_BASE"
 #: With other values, git would start programs of the repository, or write to it.
@@ -45,7 +45,7 @@ class BaseCheckout(Checkout):
         self._top = Path(self._git(head.project, "rev-parse", "--show-toplevel").rstrip("\n"))
         work = head.work / "base"
         self._copy = work / "repository"
-        super().__init__(self._in_copy(head.project), self._in_copy(head.settings_file), work, head.show)
+        super().__init__(self._in_copy(head.project), self._in_copy(head.scenario), work, head.show)
 
     def accepted(self) -> list[str]:
         """Return the names in the trailers of the commits since the base."""
@@ -54,8 +54,10 @@ class BaseCheckout(Checkout):
 
     def is_before_first_use(self) -> bool:
         """Return whether the change adds the scenario, or the first role or module that writes rules."""
-        scenario = self._head.settings_file.resolve()
-        if scenario.is_relative_to(self._top) and not self._git(self._top, "ls-tree", self.commit, "--", str(scenario)):
+        # A change that only moves the settings does not add the scenario.
+        places = [(self._head.scenario / name).resolve() for name in (SETTINGS, EARLIER_SETTINGS)]
+        if (all(path.is_relative_to(self._top) for path in places)
+                and not self._git(self._top, "ls-tree", self.commit, "--", *map(str, places))):
             return True
         return bool(self._head.settings.playbook) and self._writes_rules() and not self._writes_rules(self.commit)
 
@@ -99,8 +101,8 @@ class BaseCheckout(Checkout):
     @cached_property
     def settings(self) -> Settings:
         """Its own settings. The change that adds the scenario gives them to the base, too."""
-        own = read_settings(self.settings_file if self.settings_file.exists() else self._head.settings_file,
-                            self.project)
+        path = find_settings(self.scenario)
+        own = read_settings(path if path.exists() else find_settings(self._head.scenario), self.project)
         return replace(own, inventory=[str(self._in_copy(Path(path))) for path in own.inventory],
                        cluster=[str(self._in_copy(Path(path))) for path in own.cluster],
                        playbook=own.playbook and str(self._in_copy(Path(own.playbook))))

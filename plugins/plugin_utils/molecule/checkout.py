@@ -16,7 +16,7 @@ from typing import Any
 from .ansible_cfg import vault_variables
 from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
 from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment
-from .settings import ScenarioError, Settings, read_settings
+from .settings import ScenarioError, Settings, find_settings, read_settings
 from .variables import InventoryHost
 
 #: Seconds for a command that is no playbook of the user.
@@ -27,14 +27,14 @@ _COLOURS = re.compile("\x1b\\[[0-9;]*m")
 class Checkout:
     """A directory with inventory, export and playbook. Methods raise ``ScenarioError``."""
 
-    def __init__(self, project: Path, settings_file: Path, work: Path, show: Callable[[str], None]) -> None:
-        """``work``: a directory for its temporary files. ``show`` prints a line."""
-        self.project, self.settings_file, self.work, self.show = project, settings_file, work, show
+    def __init__(self, project: Path, scenario: Path, work: Path, show: Callable[[str], None]) -> None:
+        """``scenario``: the directory of molecule.yml. ``work``: one for temporary files. ``show`` prints a line."""
+        self.project, self.scenario, self.work, self.show = project, scenario, work, show
 
     @cached_property
     def settings(self) -> Settings:
         """The settings, with paths in this directory."""
-        return read_settings(self.settings_file, self.project)
+        return read_settings(find_settings(self.scenario), self.project)
 
     @cached_property
     def search_paths(self) -> dict[str, str]:

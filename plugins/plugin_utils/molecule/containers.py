@@ -49,7 +49,7 @@ class Containers:
 
     def __init__(self, head: Checkout, release: str) -> None:
         """``release``: that of Debian."""
-        self._head, self._release, self._directory = head, release, head.settings_file.parent
+        self._head, self._release, self._directory = head, release, head.scenario
         self._id = hashlib.sha256(bytes(self._directory)).hexdigest()[:8]
         self._file = head.work / "created.json"
 

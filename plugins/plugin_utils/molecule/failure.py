@@ -20,7 +20,7 @@ _INSTALLING = ("apt", "package")
 _NOT_IN_CONTAINERS = ("apt_key", "apt_repository", "deb822_repository", "get_url", "git", "modprobe", "mount", "pip",
                       "reboot", "subversion", "uri")
 _SKIP = "give it the tag molecule-notest, or add one of its tags to skip_tags in settings.yml"
-_ADD_PACKAGE = "add its Debian package to the file packages beside settings.yml"
+_ADD_PACKAGE = "add its Debian package to the file packages beside molecule.yml"
 _VAULT = ("A value is encrypted with Ansible Vault, and this run has no password for it. Set "
           "ANSIBLE_VAULT_PASSWORD_FILE to the absolute path of a file with that password")
 #: Ansible gives a callback no type of an error, and calls none for a file of variables.

@@ -22,6 +22,8 @@ from ..common.files import COLLECTION
 from ..common.report.write import collection_version
 from .ansible_cfg import configured_paths
 from .job_variables import RENDER_COMMAND
+from .long_lines import joined, quoted
+from .settings import EARLIER_SETTINGS, SETTINGS, find_settings, unread_settings
 
 _TEMPLATES = COLLECTION / "playbooks/files"
 _SCENARIO = "nodenet"
@@ -68,7 +70,7 @@ class Additions:
     @property
     def settings_file(self) -> str:
         """The path of the first scenario's settings."""
-        return f"molecule/{self.scenarios[0]}/settings.yml"
+        return str(find_settings(self.top / "molecule" / self.scenarios[0]).relative_to(self.top))
 
     def write(self) -> None:
         """Create the new files. Raises ``OSError``."""
@@ -138,12 +140,20 @@ def _scenarios(top: Path, ansible_cfg: Path | None, inventories: Sequence[str]) 
 def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], collections_setting: str) -> None:
     replacements = {_MOLECULE_DEFAULTS: _MOLECULE_DEFAULTS + collections_setting}
     if sources:
-        replacements["inventory: inventory.yml"] = f"inventory: {json.dumps(sources, ensure_ascii=False)}"
+        paths = joined([quoted(path, 14) for path in sources], ", ", ",\n" + " " * 12)
+        replacements["inventory: inventory.yml"] = f"inventory: [{paths}]"
     if scenario != _SCENARIO:
         replacements["cluster: cluster.json"] = f"cluster: cluster{scenario.removeprefix(_SCENARIO)}.json"
     additions.scenarios.append(scenario)
-    for template in sorted(filter(Path.is_file, (_TEMPLATES / "molecule").iterdir())):
-        name, text = f"molecule/{scenario}/{template.name}", template.read_text(encoding="utf-8")
+    folder, templates = additions.top / "molecule" / scenario, _TEMPLATES / "molecule"
+    targets = {template: folder / template.name for template in sorted(filter(Path.is_file, templates.iterdir()))}
+    targets[templates / SETTINGS] = find_settings(folder)
+    additions.to_do += unread_settings(folder)
+    if (folder / EARLIER_SETTINGS).exists() and not (folder / SETTINGS).exists():
+        additions.notes.append(f"molecule/{scenario}/{EARLIER_SETTINGS} still works. If a tool takes it for a "
+                               f"playbook, move it to molecule/{scenario}/{SETTINGS}")
+    for template, target in targets.items():
+        name, text = str(target.relative_to(additions.top)), template.read_text(encoding="utf-8")
         for old, new in replacements.items():
             text = text.replace(old, new)
         if not additions.add(name, text):
@@ -168,30 +178,31 @@ def _collections_setting(top: Path, ansible_cfg: Path | None) -> str:
     if not paths:
         return ""
     return ("      # A copy of the setting in your ansible.cfg, which Molecule does not read.\n"
-            f"      collections_path: {json.dumps(os.pathsep.join(paths), ensure_ascii=False)}\n")
+            f"      collections_path: {quoted(os.pathsep.join(paths), 8)}\n")
 
 
 def _add_ci_files(additions: Additions, ci: str, preview: Mapping[str, Any] | None) -> None:
     rules = _MERGE_REQUEST_RULES if ci == "gitlab" and _has_merge_request_pipelines(additions) else {}
-    inventory = json.dumps(",".join(_inventory_paths(additions)), ensure_ascii=False)
+    inventory, indent = ",".join(_inventory_paths(additions)), 12 if ci == "github" else 6
+    scenarios = joined([f"-s {scenario}" for scenario in additions.scenarios], " ", " \\\n" + " " * (indent + 2))
 
     def content(template: str) -> str:
         text = (_TEMPLATES / f"ci/{template}.yml").read_text(encoding="utf-8")
         for of_branches, of_merge_requests in rules.items():
             text = text.replace(of_branches, of_merge_requests)
-        text = text.replace(f"test -s {_SCENARIO} ", f"test -s {' -s '.join(additions.scenarios)} ")
-        return text.replace(_INVENTORY, f"ANSIBLE_INVENTORY: {inventory}")
+        text = text.replace(f"test -s {_SCENARIO} ", f"test {scenarios} ")
+        return text.replace(_INVENTORY, f"ANSIBLE_INVENTORY: {quoted(inventory, indent)}")
 
     name, text = _CI_FILES[ci], content(ci)
     if len(additions.scenarios) > 1:
-        additions.to_do.append(f"The job plan in {name} reads only {inventory}. Copy it for the other inventories")
+        additions.to_do.append(f'The job plan in {name} reads only "{inventory}". Copy it for the other inventories')
     if preview:
         # Users add this job to a repository whose other jobs they have edited.
         if not additions.add(name, text):
             additions.kept.append(name)
         name, text = _PREVIEW_FILES[ci], content(f"{ci}-preview")
-        text = text.replace(_VARIABLES, _preview_variables(additions, preview, " " * (12 if ci == "github" else 6)))
-        text = text.replace(_COMMAND, _preview_command(ci, preview.get(RENDER_COMMAND, "")))
+        text = text.replace(_VARIABLES, _preview_variables(additions, preview, " " * indent))
+        text = text.replace(_COMMAND, _preview_command(ci, preview.get(RENDER_COMMAND, ""), indent))
     if not additions.add(name, text):
         raise RepositoryError(f"{additions.top / name} differs from the collection's file. To get a new one, move it "
                               "away")
@@ -212,17 +223,25 @@ def _preview_variables(additions: Additions, given: Mapping[str, Any], indent: s
                 additions.to_do.append(f"The preview needs {path}, which does not exist. Add it to the repository, or "
                                        f"correct {name} in the preview's CI file")
     values.update(nodenet_cluster_api=None, nodenet_cluster_objects=None)
-    entries = f",\n{indent}".join(f"{json.dumps(name)}: {json.dumps(value)}" for name, value in values.items())
+    entries = f",\n{indent}".join(_json_entry(name, value, indent) for name, value in values.items())
     return f"NODENET_VARIABLES: >-\n{indent}{{{entries}}}"
 
 
-def _preview_command(ci: str, command: str) -> str:
+def _json_entry(name: str, value: Any, indent: str) -> str:
+    """Return a key with its value. If that is too long for a line, the key and each item get their own."""
+    words = [json.dumps(value)]
+    if isinstance(value, list) and value:
+        words = ("[" + ",\n".join(map(json.dumps, value)) + "]").split("\n")
+    return joined([f"{json.dumps(name)}:", *words], " ", f"\n{indent}")
+
+
+def _preview_command(ci: str, command: str, indent: int) -> str:
     """Return the entry with the command that renders the manifests. The CI system must not expand any part of it."""
     if ci == "github" and "${{" in command:
         raise RepositoryError(f"{RENDER_COMMAND}: {short_repr(command)} cannot be used in a workflow, because GitHub "
                               "would evaluate ${{. Put the command into a script")
     text = command.replace("$", "$$") if ci == "gitlab" else command
-    return f"NODENET_COMMAND: {json.dumps(text, ensure_ascii=False)}"
+    return f"NODENET_COMMAND: {quoted(text, indent)}"
 
 
 def _has_merge_request_pipelines(additions: Additions) -> bool:

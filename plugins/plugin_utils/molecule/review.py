@@ -29,7 +29,7 @@ from .failure import Failure, StepFailed
 from .isolation import review_command
 from .plan import Plan
 from .review_files import ReviewFiles, ScenarioResult
-from .settings import Settings
+from .settings import Settings, unread_settings
 
 _CASE = "review of the change"
 _REFUSES = "The review refuses this change"
@@ -145,7 +145,7 @@ class ChangeReview:
                          "they are")
 
     def _differences(self) -> list[str]:
-        notes = list(self._plan.weaker)
+        notes = [*self._plan.weaker, *map("Warning: {}".format, unread_settings(self._head.scenario))]
         if self._base.has_other_collection():
             notes.append("The change installs another version of metal.nodenet. The base has run with the new one, "
                          "too, so only a plan on the real nodes shows what that changes")

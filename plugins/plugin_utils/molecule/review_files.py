@@ -72,7 +72,7 @@ class ReviewFiles:
     """The files of one scenario."""
 
     def __init__(self, head: Checkout) -> None:
-        self.path, self._state = head.settings_file.with_name(f"{NAME}.md"), head.work / "result.json"
+        self.path, self._state = head.scenario / f"{NAME}.md", head.work / "result.json"
 
     def read(self) -> ScenarioResult | None:
         """Return what an earlier step of this run has saved."""

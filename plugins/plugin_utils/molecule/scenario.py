@@ -42,7 +42,7 @@ from .plan import Plan, failures, make_plan, summary
 from .review import ChangeReview, ReviewRefused, changing_tasks
 from .review_files import ReviewFiles, ScenarioResult
 from .sending import send_checks
-from .settings import ScenarioError, Settings
+from .settings import ScenarioError, Settings, unread_settings
 from .variables import TRAITS, variable_problems
 
 #: Lines of a failed playbook that the JUnit file repeats.
@@ -63,7 +63,7 @@ class Scenario:
             raise ScenarioError("this playbook is a step of a Molecule scenario. Run: molecule test -s nodenet")
         self._directory, project, self._work = (
             Path(molecule[f"MOLECULE_{name}_DIRECTORY"]) for name in ("SCENARIO", "PROJECT", "EPHEMERAL"))
-        self._head = Checkout(project, self._directory / "settings.yml", self._work, show)
+        self._head = Checkout(project, self._directory, self._work, show)
         self._containers = Containers(self._head, molecule.get("NODENET_DEBIAN_RELEASE", "bookworm"))
         self._revision, self._files = molecule.get(BASE, ""), ReviewFiles(self._head)
         self._show, self._skip_tags = show, skip_tags
@@ -80,6 +80,8 @@ class Scenario:
                 raise ScenarioError("the scenario has no check mode. Use molecule test")
             if os.geteuid() != 0:
                 raise ScenarioError("the scenario connects the networks of containers, which requires root")
+            for warning in unread_settings(self._directory):
+                self._show(f"WARNING: {warning}")
             changed: bool = getattr(self, step)()
         except Exception as error:
             if any(case.outcome == FAILURE for case in self._cases):

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -15,6 +16,11 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..common.cluster.yaml_documents import yaml_problem
+
+#: The path in a scenario. ansible-lint takes each YAML file beside molecule.yml for a playbook.
+SETTINGS = "config/settings.yml"
+#: The path in the scenarios of earlier releases.
+EARLIER_SETTINGS = "settings.yml"
 
 
 class ScenarioError(AnsibleActionFail):  # type: ignore[misc]
@@ -45,6 +51,19 @@ _TEXTS = {"type": "list", "elements": "str"}
 _SPEC: dict[str, Any] = {"inventory": _TEXTS, "cluster": _TEXTS, "hosts": _TEXTS, "max_hosts": {"type": "int"},
                          "max_services": {"type": "int"}, "skip": _TEXTS, "own_variables": _TEXTS,
                          "playbook": {"type": "str"}, "tags": _TEXTS, "skip_tags": _TEXTS}
+
+
+def find_settings(scenario: Path) -> Path:
+    """Return the file with the settings of a scenario's directory. It need not exist."""
+    return scenario / (EARLIER_SETTINGS if os.path.lexists(scenario / EARLIER_SETTINGS) else SETTINGS)
+
+
+def unread_settings(scenario: Path) -> list[str]:
+    """Return a warning if a scenario has settings in both places."""
+    if find_settings(scenario) == scenario / SETTINGS or not (scenario / SETTINGS).exists():
+        return []
+    return [f"{SETTINGS} of the scenario {scenario.name} is not read, because there is a {EARLIER_SETTINGS} beside "
+            "molecule.yml. Keep only one of them"]
 
 
 def read_settings(path: Path, project: Path) -> Settings:

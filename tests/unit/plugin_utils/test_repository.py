@@ -9,12 +9,13 @@ import json
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
 from support.harness.ci_jobs import FILES, PREVIEW_FILES
 from support.samples.user_repository import TOP, write_files
 
 ARCHIVE = f"metal-nodenet-{yaml.safe_load((TOP / 'galaxy.yml').read_text())['version']}.tar.gz"
-SETTINGS = "molecule/nodenet/settings.yml"
+SETTINGS = "molecule/nodenet/config/settings.yml"
 
 
 @pytest.fixture
@@ -165,13 +166,26 @@ def test_bad_input_is_refused(top, ci, files, message):
 def test_the_inventory_comes_from_ansible_cfg(tmp_path):
     (tmp_path / "ansible.cfg").write_text("[defaults]\ninventory = ./hosts/a.ini, hosts/b\n")
     additions = find_additions(tmp_path, "github", ansible_cfg=tmp_path / "ansible.cfg")
-    assert additions.read_yaml("molecule/nodenet/settings.yml")["inventory"] == ["hosts/a.ini", "hosts/b"]
+    assert additions.read_yaml("molecule/nodenet/config/settings.yml")["inventory"] == ["hosts/a.ini", "hosts/b"]
 
 
 def test_each_inventory_gets_a_scenario_that_ci_runs_also_in_a_merge_queue(tmp_path):
     additions = find_additions(tmp_path, "github", inventories=["sites/prod/hosts.yml", "sites/test/hosts.ini"])
-    assert additions.read_yaml("molecule/nodenet-test/settings.yml") == {"inventory": ["sites/test/hosts.ini"],
-                                                                         "cluster": "cluster-test.json"}
+    assert additions.read_yaml("molecule/nodenet-test/config/settings.yml") == {
+        "inventory": ["sites/test/hosts.ini"], "cluster": "cluster-test.json"}
     workflow = additions.read_yaml(".github/workflows/nodenet.yml")
     assert "test -s nodenet-prod -s nodenet-test " in str(workflow) and "NODENET_BASE_IMAGE" in str(workflow)
     assert "merge_group" in workflow["on"] and "concurrency" not in workflow["jobs"]["plan"]
+
+
+def test_the_scenario_of_an_earlier_release_keeps_its_settings(top):
+    find_additions(top, "").write()
+    scenario = top / "molecule/nodenet"
+    (top / SETTINGS).rename(scenario / "settings.yml")
+    again = find_additions(top, "")
+    assert (again.files, again.kept, again.to_do) == ({}, [], []) and "still works" in again.notes[0]
+    write_files(top, {"molecule/nodenet/settings.yml": {"inventory": "old", "cluster": "old"}, "old": ""})
+    assert 'ANSIBLE_INVENTORY: "old"' in find_additions(top, "github").files[FILES["github"]]
+    write_files(top, {SETTINGS: {"inventory": "inventory.yml", "cluster": "old"}})
+    assert Checkout(top, scenario, top, print).settings.inventory == [str(top / "old")]
+    assert "config/settings.yml of the scenario nodenet is not read" in find_additions(top, "github").to_do[0]

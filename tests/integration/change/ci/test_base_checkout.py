@@ -28,7 +28,7 @@ def test_the_copy_has_the_revision_and_leaves_the_repository_alone(tmp_path):
     write_files(project, {"inventory.yml": "new", "host_vars/node1.yml": "new", "settings.yml": {
         "inventory": str(project / "inventory.yml"), "cluster": "cluster.json"}})
     before = {path: path.stat().st_mtime_ns for path in top.rglob("*")}
-    head = Checkout(project, project / "settings.yml", tmp_path / "work", print)
+    head = Checkout(project, project, tmp_path / "work", print)
     base = BaseCheckout(head, "HEAD^")
     base.copy()
     assert Path(*base.settings.inventory).read_text() == "old" and not (base.project / "host_vars").exists()
@@ -54,7 +54,7 @@ def base_of(tmp_path, old, new):
     git(top, "checkout", "--quiet", "start")
     write_files(top, new)
     commit(top)
-    base = BaseCheckout(Checkout(top, top / "settings.yml", tmp_path / "work", print), "target")
+    base = BaseCheckout(Checkout(top, top, tmp_path / "work", print), "target")
     base.copy()
     return base
 
@@ -81,3 +81,13 @@ def test_only_invalid_input_is_a_base_that_cannot_converge(tmp_path, monkeypatch
     monkeypatch.setattr(scenario, "Export", lambda _items: {}["a bug"])
     with pytest.raises(error):
         scenario._nodes_of(base)
+
+
+def test_a_change_that_moves_the_settings_has_a_base_with_its_own(tmp_path):
+    moved = {"config/settings.yml": {**SETTINGS["settings.yml"], "max_hosts": 5}}
+    earlier = base_of(tmp_path, {**SETTINGS, **SITE}, moved)
+    top = tmp_path / "repository"
+    (top / "settings.yml").unlink()
+    head = Checkout(top, top, tmp_path / "work", print)
+    base = BaseCheckout(head, earlier.commit)
+    assert (head.settings.max_hosts, base.settings.max_hosts) == (5, None) and not base.is_before_first_use()

@@ -182,7 +182,7 @@ def test_the_vault_password_of_ansible_cfg_is_used_and_the_failed_task_is_named(
         "site.yml": [{"hosts": "all", "gather_facts": False, "tasks": tasks}]})
 
     def failure():
-        head = Checkout(tmp_path, tmp_path / "settings.yml", tmp_path / "work", print)
+        head = Checkout(tmp_path, tmp_path, tmp_path / "work", print)
         with pytest.raises(StepFailed) as raised:
             head.run_playbook(converge_command(head.settings, head.work, {"node-1": "none"}, []), head.search_paths)
         return raised.value.failure

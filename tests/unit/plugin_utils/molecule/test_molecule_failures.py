@@ -76,7 +76,7 @@ def test_the_named_patterns_skip_exactly_the_failed_kind_of_check():
 
 @pytest.fixture
 def files(tmp_path):
-    return ReviewFiles(Checkout(tmp_path, tmp_path / "settings.yml", tmp_path / "work", print))
+    return ReviewFiles(Checkout(tmp_path, tmp_path, tmp_path / "work", print))
 
 
 def first_lines(files):
