@@ -10,19 +10,18 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-import ansible.constants as C
-import yaml
 from ansible.errors import AnsibleError
 from ansible.playbook import Playbook
 
-from ..common.files import COLLECTION
 from ..common.runtime.private_names import ciphertext_of, inventory_of
 from ..common.runtime.templating import as_template, evaluate, with_variables
+from ..common.variables.play_files import FileText, PlayFiles
 from ..common.variables.references import References
+from ..common.variables.unknown_variables import without_used
 from .variables import is_read
 
 #: Ansible's own variables, and those of the connection.
@@ -31,9 +30,7 @@ _OF_ANSIBLE = re.compile(r"ansible_.*|inventory_(hostname|hostname_short|file|di
 _HOST_NAMES = {"inventory_hostname", "inventory_hostname_short"}
 #: A template with one of these words can have side effects, or another value each time.
 _IMPURE = {"lookup", "query", "q", "now", "random", "shuffle", "password_hash", "strftime"}
-#: The directories of a role or beside a playbook that tasks read.
-_FOLDERS = ("tasks", "handlers", "templates", "files", "vars", "meta")
-_MAX_BYTES = 1 << 20
+_NAMING_KEYS = ("_role.name", "_tasks", "_tasks.file", "include_vars", "include_vars.file", "template.src")
 _jinja_parts = re.compile(r"\{\{-?(.*?)-?\}\}|\{%[-+]?\s*(?:el)?if\b(.*?)-?%\}", re.DOTALL).findall
 
 
@@ -62,6 +59,10 @@ class OwnPlaybook:
                     "expressions": [self._value(as_template(text), variables) for text in sources.expressions],
                     "mentions": sources.mentions(host)}
         return traits
+
+    def without_used(self, near_misses: Mapping[str, str], raw: Mapping[str, Any]) -> dict[str, str]:
+        """Return the misspelled variables of a host that the playbook does not use."""
+        return without_used(near_misses, raw, [play for play, _hosts, _sources in self._plays])
 
     def _variables(self, play: Any, host: Any = None) -> dict[str, Any]:
         before = self._loader.get_basedir()
@@ -110,22 +111,29 @@ def _plain(given: Any) -> Any:
     return given
 
 
+class _TaskFiles(PlayFiles):
+    """The files that tasks name without a template. Those of other plays, or a guess, would make equal hosts differ."""
+
+    ROLE_FOLDERS = ("tasks", "handlers", "templates", "files", "vars", "meta")
+
+    def _follow(self, entry: FileText, source: Path) -> None:
+        if entry.keys.endswith(_NAMING_KEYS) and "{{" not in entry.text:
+            super()._follow(entry, source)
+
+
 class _PlaySources:
     """The texts of a play, and of the roles, included files and templates that it uses."""
 
     def __init__(self, play: Any, playbook: Path) -> None:
-        self._folder = _file_of(play).parent
-        self._texts: dict[Path, str] = {}
-        self._roles: set[Path] = set()
-        self._expressions: set[str] = set()
-        self._add_file(playbook)
-        self._add_file(_file_of(play))
-        self._add_role(self._folder)
-        for role in play.get_roles():
-            for used in (role, *role.get_all_dependencies()):
-                self._add_role(Path(used.get_role_path()))
+        files = _TaskFiles([_file_of(play).parent], {})
+        files.add_file(playbook)
+        files.add_role(_file_of(play).parent)
+        files.add_play(play)
+        self._texts = files.contents
+        expressions = {"".join(parts) for entry in files.texts for parts in _jinja_parts(entry.text)}
+        expressions.update(entry.text for entry in files.texts if entry.keys.endswith(".when"))
         #: The templates whose value depends on the name of the host.
-        self.expressions = sorted(f"{{{{ {text} }}}}" for text in self._expressions if "inventory_hostname" in text)
+        self.expressions = sorted(f"{{{{ {text} }}}}" for text in expressions if "inventory_hostname" in text)
 
     def mentions(self, host: str) -> dict[str, list[str]]:
         """Return the lines that name a host, and those of the files that are named after it."""
@@ -138,53 +146,3 @@ class _PlaySources:
             elif name in text and has_name(text):
                 mentions[str(path)] = list(filter(has_name, text.splitlines()))
         return mentions
-
-    def _add_role(self, folder: Path) -> None:
-        if folder not in self._roles:
-            self._roles.add(folder)
-            for name in _FOLDERS:
-                for path in sorted((folder / name).rglob("*")):
-                    self._add_file(path)
-
-    def _add_file(self, path: Path) -> None:
-        path = path.resolve()
-        is_ours = any(path.is_relative_to(COLLECTION.resolve() / name) for name in ("roles", "playbooks"))
-        if is_ours or path in self._texts or not path.is_file() or path.stat().st_size > _MAX_BYTES:
-            return
-        self._texts[path] = text = path.read_text(encoding="utf-8", errors="replace")
-        for key, given in _entries_of(path, text):
-            self._expressions.update(map("".join, _jinja_parts(given)))
-            if key.endswith(".when"):
-                self._expressions.add(given)
-            elif re.fullmatch(r"[\w./-]{1,200}", given):
-                self._follow(key, given, path.parent)
-
-    def _follow(self, key: str, name: str, beside: Path) -> None:
-        """Add the role or the file that a task names."""
-        if key.endswith("_role.name"):
-            for folder in (self._folder / "roles", *C.DEFAULT_ROLES_PATH):
-                self._add_role(Path(folder, name))
-        elif key.endswith(("_tasks", "_tasks.file", "include_vars", "include_vars.file", "template.src")):
-            for folder in (beside, self._folder):
-                self._add_file(folder / name)
-
-
-def _entries_of(path: Path, text: str) -> list[tuple[str, str]]:
-    """Return the texts in a YAML file, each with the keys that lead to it. Any other file is one text."""
-    if path.suffix in (".yml", ".yaml"):
-        try:
-            return list(_entries(yaml.load(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader)), ""))
-        except yaml.YAMLError:
-            pass
-    return [("", text)]
-
-
-def _entries(part: Any, keys: str) -> Iterator[tuple[str, str]]:
-    if isinstance(part, dict):
-        for key, item in part.items():
-            yield from _entries(item, f"{keys}.{key}")
-    elif isinstance(part, list):
-        for item in part:
-            yield from _entries(item, keys)
-    elif part:
-        yield keys, part

@@ -19,7 +19,7 @@ from ..common.runtime.templating import evaluate
 from ..common.selection.destinations import read_destination
 from ..common.variables.entry_lists import ENTRY_LISTS, EXPECT, SEPARATOR, is_part, join_entries, parts_of
 from ..common.variables.expect_variables import read_expectations
-from ..common.variables.unknown_variables import misspelled
+from ..common.variables.unknown_variables import misspelled, without_used
 from .settings import ScenarioError, Settings
 
 _ROLES = COLLECTION / "roles"
@@ -78,7 +78,7 @@ def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:
         raise ScenarioError(f"{host}: {error}") from None
     if destination := read_destination(raw, templar):
         variables[DESTINATION] = list(destination)
-    return {"variables": variables, "misspelled": dict(misspelled(raw))}
+    return {"variables": variables, "misspelled": without_used(dict(misspelled(raw)), raw, ())}
 
 
 def _join_parts(variables: dict[str, Any]) -> None:

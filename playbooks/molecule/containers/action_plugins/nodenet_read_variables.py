@@ -31,6 +31,7 @@ class ActionModule(ActionBase):
             hosts[host] = read_host(host, raw, with_variables(self._templar, raw))
             if playbook:
                 hosts[host]["variables"][TRAITS] = playbook.traits(host, raw)
+                hosts[host]["misspelled"] = playbook.without_used(hosts[host]["misspelled"], raw)
         path = Path(self._task.args["dest"])
         # Values can come from a vault.
         path.touch(mode=0o600)

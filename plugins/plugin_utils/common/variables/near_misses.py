@@ -5,15 +5,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator
 
 from ....module_utils.messages import first_names
 from .entry_lists import SEPARATOR
-from .host_variables import PREFIXES, variables_by_host
+from .host_variables import variables_by_host
 from .protections import PROTECTING
 from .settings import Variables
-from .unknown_variables import describe_misspelled, misspelled
+from .unknown_variables import describe_misspelled, misspelled, without_used
 
 #: A rollback is urgent, so only a mistake in what it undoes stops it.
 OF_ROLLBACK = ("nodenet_hosts", "nodenet_rollback_run")
@@ -41,17 +40,10 @@ def _problems(variables: Variables, only: Collection[str] | None) -> Iterator[st
     # apply sets this name for each probe, but not yet.
     if "nodenet_probe" in variables.raw:
         near_misses["nodenet_probe"] = "nodenet_probes"
-    for name, meant in near_misses.items():
-        if (only is not None and meant not in only) or _is_used(name, variables, near_misses):
+    for name, meant in without_used(near_misses, variables.raw).items():
+        if only is not None and meant not in only:
             continue
         if only is not None or meant.partition(SEPARATOR)[0] in PROTECTING:
             yield f"{describe_misspelled(name, meant)} That variable protects the nodes, so correct or rename this one"
         elif variables.is_on("nodenet_strict"):
             yield f"{describe_misspelled(name, meant)} With nodenet_strict, you must correct or rename it"
-
-
-def _is_used(name: str, variables: Variables, near_misses: Collection[str]) -> bool:
-    """Return whether a template in one of our variables has the name, which is then a variable of the user."""
-    in_template = re.compile(rf"\{{[{{%][^}}]*\b{re.escape(name)}\b").search
-    return any(in_template(repr(value)) for other, value in variables.raw.items()
-               if str(other).startswith(PREFIXES) and other not in near_misses)

@@ -6,9 +6,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher, get_close_matches
 from functools import cache
+from typing import Any
 
 from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
@@ -19,6 +20,7 @@ from .entry_lists import SEPARATOR, WITH_SUFFIX, is_part
 from .host_variables import PREFIXES
 from .protections import PROTECTING
 from .settings import CALICO_MODULES, prefix_of, role_variables
+from .used_variables import used_by_plays, used_by_variables
 from .variable_table import PLAYBOOK_VARIABLES
 
 _ROLES = COLLECTION / "roles"
@@ -67,6 +69,21 @@ def misspelled(names: Iterable[str]) -> Iterator[tuple[str, str]]:
             yield name, meant
 
 
+def without_used(near_misses: Mapping[str, str], values: Mapping[str, Any],
+                 plays: Sequence[Any] | None = None) -> dict[str, str]:
+    """Return the results of ``misspelled`` that neither a variable of the collection nor a play uses.
+
+    ``values``: the variables of a host. ``plays``: the default is those of the running playbook.
+    """
+    if not near_misses:
+        return {}
+    ours = [name for name in values if str(name).startswith(PREFIXES) and name not in near_misses and not _meant(name)]
+    used = used_by_variables(ours, values)
+    if not used.issuperset(near_misses):
+        used |= used_by_plays(values, plays)
+    return {name: meant for name, meant in near_misses.items() if name not in used}
+
+
 def describe_misspelled(name: str, meant: str) -> str:
     """Return the sentences about a result of ``misspelled``."""
     text = f"{name} is not a variable of metal.nodenet and has no effect there."
@@ -75,9 +92,9 @@ def describe_misspelled(name: str, meant: str) -> str:
     return f"{text} Did you mean {meant}?"
 
 
-def warn_about_unknown(names: Iterable[str]) -> None:
-    """Print a warning for each misspelled variable. Ansible prints equal warnings only once."""
-    for name, meant in misspelled(names):
+def warn_about_unknown(values: Mapping[str, Any]) -> None:
+    """Print a warning for each misspelled variable of a task. Ansible prints equal warnings only once."""
+    for name, meant in without_used(dict(misspelled(values)), values).items():
         consequence = " Such a name can stop apply and the roles" if meant in PROTECTING else ""
         Display().warning(describe_misspelled(name, meant) + consequence)
 

@@ -17,7 +17,7 @@ from .host_variables import variables_by_host
 from .protections import would_protect
 from .settings import Variables
 from .site import is_our_playbook, site_directories
-from .unknown_variables import is_public, misspelled
+from .unknown_variables import is_public, misspelled, without_used
 
 _ADVICE = ("Ansible does not load group_vars and host_vars beside your playbooks for the playbooks of a collection. "
            "Move them beside the inventory")
@@ -113,5 +113,5 @@ def _our_variables(loader: Any, path: str) -> dict[str, Any]:
         return {}
     if not isinstance(content, Mapping):
         return {}
-    near_misses = dict(misspelled(content))
+    near_misses = without_used(dict(misspelled(content)), content)
     return {name: value for name, value in content.items() if name in near_misses or is_public(str(name))}
