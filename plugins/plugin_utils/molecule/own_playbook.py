@@ -116,9 +116,10 @@ class _TaskFiles(PlayFiles):
 
     ROLE_FOLDERS = ("tasks", "handlers", "templates", "files", "vars", "meta")
 
-    def _follow(self, entry: FileText, source: Path) -> None:
+    def follow(self, entry: FileText, source: Path) -> None:
+        """Add the role or the file that a task names."""
         if entry.keys.endswith(_NAMING_KEYS) and "{{" not in entry.text:
-            super()._follow(entry, source)
+            super().follow(entry, source)
 
 
 class _PlaySources:

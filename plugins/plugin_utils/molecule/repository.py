@@ -19,10 +19,10 @@ import yaml
 from ...module_utils.messages import short_repr
 from ..common.cluster.yaml_documents import yaml_problem
 from ..common.files import COLLECTION
+from ..common.long_lines import joined, quoted
 from ..common.report.write import collection_version
 from .ansible_cfg import configured_paths
 from .job_variables import RENDER_COMMAND
-from .long_lines import joined, quoted
 from .settings import EARLIER_SETTINGS, SETTINGS, find_settings, unread_settings
 
 _TEMPLATES = COLLECTION / "playbooks/files"

@@ -48,7 +48,7 @@ def warns(tmp_path, monkeypatch):
     (LISTED, {"roles/own/handlers/main.yml": [{"ping": None, "when": [f"{NAME} is defined"]}]}),
     (LISTED, {"roles/own/tasks/main.yml": [{"assert": {"that": NAME}}]}),
     (LISTED, {"roles/own/tasks/main.yml": [{"command": f"echo {{{{ lookup('vars', '{NAME}') }}}}"}]}),
-    (LISTED, {"roles/own/meta/argument_specs.yml": {"argument_specs": {"main": {"options": {NAME: {"type": "list"}}}}}}),
+    (LISTED, {"roles/own/meta/argument_specs.yml": {"argument_specs": {"main": {"options": {NAME: {"type": "str"}}}}}}),
     ({"roles": ["first"]}, {"roles/first/meta/main.yml": {"dependencies": [{"role": "own"}]}, **OWN}),
     ({"tasks": [{"include_tasks": "a/b.yml"}]}, {"a/b.yml": [{"import_tasks": {"file": "c.yml"}}], "a/c.yml": TASKS}),
     ({"tasks": [{"include_tasks": "{{ playbook_dir }}/a/{{ ansible_os_family }}.yml"}]}, {"a/Debian.yml": TASKS}),

@@ -83,9 +83,9 @@ class PlayFiles:
             return
         for entry in _texts_of(path, content):
             self.texts.append(entry)
-            self._follow(entry, path)
+            self.follow(entry, path)
 
-    def _follow(self, entry: FileText, source: Path) -> None:
+    def follow(self, entry: FileText, source: Path) -> None:
         """Add the roles or the files that a text names."""
         for name in _looked_up(entry.text):
             self._add_named_file(name, source)

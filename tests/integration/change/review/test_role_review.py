@@ -227,9 +227,9 @@ def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind)
 @pytest.mark.slow
 def test_a_variable_of_an_own_role_is_accepted_while_the_playbook_uses_it(window):
     set_window(window, ["node2"], nodenat_service_cidrs=["10.96.0.0/12"])
-    (window.folder / "roles/nodenat/tasks").mkdir(parents=True)
-    window.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_service_cidrs }}"}}])
-    run = site(window, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
+    (window.fleet.folder / "roles/nodenat/tasks").mkdir(parents=True)
+    window.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_service_cidrs }}"}}])
+    run = site(window.fleet, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
     assert run.returncode == 0 and "is not a variable" not in run.stdout + run.stderr, run.stdout
-    run = site(window, "--check")
+    run = site(window.fleet, "--check")
     assert run.returncode != 0 and "nodenat_service_cidrs is not a variable" in run.stdout
