@@ -135,7 +135,7 @@ def check_refusal_and_acceptance(tmp_path, archives, ci, playbook):
     assert "```diff" in review and "No container stands for node" in review and "UNMET" not in request.output
     assert request.case.find("failure") is not None
     assert review.startswith("# Molecule has failed in the step converge\n\n"
-                             "**The review refuses this change, because it has losses")
+                             "**The review refuses this change, because it has losses. The cause")
     review = request.push({}, f"Accept\n\n{re.search('Accept-Loss: .*', review)[0].replace('`', '')}")
     assert "losses, which are all accepted" in review and "Verify has passed" in review
     assert "losses, which are all accepted" in request.output.rpartition("Tested on")[2]

@@ -10,14 +10,15 @@ from __future__ import annotations
 
 import json
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ...module_utils.messages import short_repr
+from ...module_utils.messages import join_first, short_repr
 from ...module_utils.netfilter.model import FAMILIES
 from ..change.look.exported_pods import pool_networks_in
 from .checks import Checks
@@ -25,6 +26,34 @@ from .export import Export, Item, family, plain, value
 from .network import CLIENT, GATEWAY, PORT, Network, is_in
 from .nodes import Node
 from .settings import ScenarioError
+
+_MAPPINGS = "calico_nat_floating_ip_mappings"
+_SHOWN = 4
+
+
+class AddressClaim(NamedTuple):
+    """An entry or an object that gives a floating IP to a pod."""
+
+    host: str
+    #: Such as "the Pod shop/web".
+    source: str
+    internal: str
+    #: Whether the pod is being deleted.
+    is_ending: bool = False
+
+
+def describe_claims(claims: Sequence[AddressClaim]) -> str:
+    """Return a list such as ``the Pod shop/web on node1 (to 10.244.1.5)``."""
+    return join_first(list(dict.fromkeys(f"{claim.source} on {claim.host} (to {claim.internal})" for claim in claims)),
+                      _SHOWN)
+
+
+def duplicate_text(external: str, claims: Sequence[AddressClaim]) -> str:
+    """Return the sentences about an address that several lasting pods are to get; empty if there is only one."""
+    if len({claim.internal for claim in claims if not claim.is_ending}) < 2:
+        return ""
+    return (f"the floating IP {external} is given more than once: by {describe_claims(claims)}. Only one pod gets its "
+            "connections. Keep one of them, and remove the others or give them other addresses")
 
 
 def _objects(given: Any) -> list[Item]:
@@ -90,6 +119,12 @@ class CalicoChecks:
                     checks.fail(node, "floating IP", plain(mapping["external"]),
                                 f"the export has no running pod {mapping.get('endpoint')} with such an address")
 
+    def add_duplicates(self, checks: Checks) -> None:
+        """Add a failure for each floating IP that two pods of the node are to get. The module only warns."""
+        for external, claims in ({} if self._switched_off("calico_nat_floating_ip") else self.claims()).items():
+            if text := duplicate_text(external, claims):
+                checks.fail(self._node, "floating IP", external, text)
+
     def mappings(self) -> list[Item]:
         """Return the mappings from which the node gets rules, if their pods run on it."""
         if not self._node.gets_rules or self._switched_off("calico_nat_floating_ip"):
@@ -143,17 +178,25 @@ class CalicoChecks:
 
     def floating_ips(self) -> dict[str, str]:
         """Return the address of the pod for each floating IP on this node."""
-        variables = self._node.variables
-        pairs = []
-        for entry in variables.get("calico_nat_floating_ip_mappings", ()):
+        return {external: min(claim.internal for claim in claims) for external, claims in self.claims().items()}
+
+    def claims(self) -> dict[str, list[AddressClaim]]:
+        """Return the entries and objects on this node that have each floating IP. The lowest pod address gets it."""
+        variables, node = self._node.variables, self._node
+        claims: dict[str, list[AddressClaim]] = defaultdict(list)
+        for entry in variables.get(_MAPPINGS, ()):
             internal = entry.get("internal") or self._named_address(entry)
-            if entry.get("internal") or self._export.layout.node_by_pod.get(internal) == self._node.name:
-                pairs.append((entry["external"], internal))
-        for item in [*_objects(variables.get("calico_nat_floating_ip_objects")), *self._export.kinds["Pod"],
-                     *self._export.kinds["WorkloadEndpoint"]]:
-            if (value(item, "spec", "nodeName") or value(item, "spec", "node")) in (self._node.name, None):
-                pairs += _translations(item)
-        return {plain(external): plain(internal) for external, internal in pairs}
+            if entry.get("internal") or self._export.layout.node_by_pod.get(internal) == node.name:
+                source = f"the entry of {_MAPPINGS}" + ("" if entry.get("internal") else f" for {entry['endpoint']}")
+                claims[plain(entry["external"])].append(AddressClaim(node.host, source, plain(internal)))
+        for item in [*_objects(variables.get("calico_nat_floating_ip_objects")), *self._export.with_floating_ips]:
+            if (value(item, "spec", "nodeName") or value(item, "spec", "node")) in (node.name, None):
+                source = f"the {item.get('kind') or 'object'} {value(item, 'metadata', 'namespace') or 'default'}/"
+                for external, internal in _translations(item):
+                    claims[plain(external)].append(AddressClaim(
+                        node.host, f"{source}{value(item, 'metadata', 'name')}", plain(internal),
+                        bool(value(item, "metadata", "deletionTimestamp"))))
+        return dict(claims)
 
     def written_floating_ips(self) -> dict[str, str]:
         """Return the same, or none if the node gets no rules for them."""

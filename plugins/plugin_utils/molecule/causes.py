@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from ...module_utils.commands.in_container import TracedEnd
+from ...module_utils.expectations.reasons import BY_FLOATING_IP
+from .calico import describe_claims, duplicate_text
 from .checks import Check, FailureCause
 from .containers import Containers
 from .network import GATEWAY
@@ -35,7 +37,7 @@ def find_causes(plan: Plan, containers: Containers, failed: Sequence[Check]) -> 
         if "replies_from" in check.request and stops:
             causes[id(check)] = stops[0]
         elif wrong := _diverted_later(check, second[hop], ends):
-            causes[id(check)] = FailureCause(hosts[wrong[0]], _diversion(check, wrong[1]))
+            causes[id(check)] = FailureCause(hosts[wrong[0][0]], _diversion(plan, check, *wrong))
         elif text := next(filter(None, (_mistake(plan, check, hop, end) for end in ends[hop])), ""):
             causes[id(check)] = FailureCause(check.host, text)
     return causes
@@ -58,15 +60,28 @@ def _next_hops(plan: Plan, hop: _Hop, ends: Iterable[TracedEnd]) -> Iterator[_Ho
 
 
 def _diverted_later(check: Check, hops: Iterable[_Hop],
-                    ends: Mapping[_Hop, Sequence[TracedEnd]]) -> tuple[str, TracedEnd] | None:
-    """Return the Node and the end of a connection that leaves for the right server, and gets to another one."""
-    return next(((hop[0], end) for hop in hops for end in ends[hop] if "replies_from" in check.request and end.taken_by
+                    ends: Mapping[_Hop, Sequence[TracedEnd]]) -> tuple[_Hop, TracedEnd] | None:
+    """Return the hop and the end of a connection that leaves for the right server, and gets to another one."""
+    return next(((hop, end) for hop in hops for end in ends[hop] if "replies_from" in check.request and end.taken_by
                  and " ".join(hop[3:]) in check.servers and f"{end.address} {end.port}" not in check.servers), None)
 
 
-def _diversion(check: Check, end: TracedEnd) -> str:
-    return (f"{end.taken_by or 'a rule'} takes the connections of {check.subject}, and leads them to {end.address} "
+def _diversion(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
+    """Return what leads the connections to another server, and what to do if that has the same address."""
+    node, address = hop[0], hop[3]
+    text = (f"{end.taken_by or 'a rule'} takes the connections of {check.subject}, and leads them to {end.address} "
             f"{end.port}")
+    if end.taken_by != f"{BY_FLOATING_IP} {address}":
+        return text
+    host = next(other.host for other in plan.nodes if other.name == node)
+    claims = plan.claims.get(host, {}).get(address, ())
+    if duplicate := duplicate_text(address, claims):
+        return duplicate
+    if check.subject == address:
+        text = f"the rules lead the floating IP {address} to {end.address} instead of {check.servers[0].split()[0]}"
+    if end.address not in {claim.internal for claim in claims}:
+        return f"{text}. Neither the inventory nor the export says so. Look for this address in the playbook"
+    return f"{text}. That address comes from {describe_claims(claims)}. Correct or remove it there"
 
 
 def _mistake(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
@@ -78,7 +93,7 @@ def _mistake(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
     if server not in check.servers:
         if server == f"{address} {port}":
             return f"no rule leads this address and port to a pod of {check.subject}"
-        return _diversion(check, end)
+        return _diversion(plan, check, hop, end)
     is_masqueraded = bool(source) and end.source != source
     of_other_nodes = chain(plan.network[GATEWAY]["absent_nodes"],
                            *(other.addresses for other in plan.nodes if other.name != node))

@@ -13,6 +13,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from ...module_utils.messages import first_names
 from .ansible_cfg import vault_variables
 from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
 from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment
@@ -59,6 +60,9 @@ class Checkout:
             raise
         hosts: dict[str, InventoryHost] = read_json(path)
         path.unlink()
+        if problem := next((host["problem"] for host in hosts.values() if "problem" in host), ""):
+            names = [name for name, host in hosts.items() if host.get("problem") == problem]
+            raise ScenarioError(f"{first_names(names)}: {problem}")
         return hosts
 
     def run(self, argv: Sequence[str], problem: str = "", stdin: str = "",

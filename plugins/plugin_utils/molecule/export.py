@@ -97,6 +97,12 @@ class Export:
         return names
 
     @cached_property
+    def with_floating_ips(self) -> list[Item]:
+        """The Pods and WorkloadEndpoints that may have floating IPs."""
+        return [item for item in (*self.kinds["Pod"], *self.kinds["WorkloadEndpoint"]) if value(item, "spec", "ipNATs")
+                or value(item, "metadata", "annotations", "cni.projectcalico.org/floatingIPs")]
+
+    @cached_property
     def health_checked(self) -> dict[str, Item]:
         """The Services whose load balancer uses only nodes with an endpoint, while pods use all endpoints."""
         return {name_of(item): item for item in self.kinds["Service"] if value(item, "spec", "healthCheckNodePort")

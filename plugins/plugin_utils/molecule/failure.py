@@ -90,6 +90,11 @@ class FailedTask(NamedTuple):
         return []
 
 
+def undo_advice(edits: Sequence[str]) -> str:
+    """Return the first way out of a failure that some edits cause."""
+    return f"If that is a mistake, correct or undo {'these edits' if edits[1:] else 'this edit'}"
+
+
 def playbook_failure(problem: str, task: FailedTask | None, lines: Sequence[str]) -> Failure:
     """``problem`` begins the cause. ``task``: None if Ansible has ended by itself. ``lines``: its output."""
     if task:

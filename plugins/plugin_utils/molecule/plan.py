@@ -18,7 +18,7 @@ from ...module_utils.messages import join_first, one_line, printable
 from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.trace.compare.effects import LOSSES
 from ..common.variables.entry_lists import EXPECT, parts_of
-from .calico import CalicoChecks, add_lacking_mappings
+from .calico import AddressClaim, CalicoChecks, add_lacking_mappings
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
 from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks, writer_changes
@@ -62,6 +62,8 @@ class Plan:
     earlier_stand_ins: Mapping[str, Mapping[str, Any]]
     #: See ``writer_changes``.
     writer_changes: Sequence[str]
+    #: What gives each floating IP to a pod, by host with a container.
+    claims: Mapping[str, Mapping[str, Sequence[AddressClaim]]]
 
     @property
     def stand_ins(self) -> dict[str, dict[str, Any]]:
@@ -112,7 +114,12 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
                 unseen_moves(earlier, present, names), left_by_pods(export, earlier, present), weaker,
                 _refuses_losses(expected.values()), with_stand_in, warnings,
                 _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
-                list(writer_changes(earlier, present)))
+                list(writer_changes(earlier, present)), _claims(export, choice.nodes))
+
+
+def _claims(export: Export, nodes: Sequence[Node]) -> dict[str, dict[str, list[AddressClaim]]]:
+    calico = {node.host: CalicoChecks(export, node) for node in nodes}
+    return {host: own.claims() for host, own in calico.items() if own.written_floating_ips()}
 
 
 def _earlier_stand_ins(export: Export, nodes: Sequence[Node], with_stand_in: Sequence[Node],
@@ -203,7 +210,9 @@ def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:
         _add_remaining_endpoints(export, node, checks)
     if not node.gets_rules:
         return
-    CalicoChecks(export, node).add_contradictions(checks)
+    calico = CalicoChecks(export, node)
+    calico.add_contradictions(checks)
+    calico.add_duplicates(checks)
     given = valid_networks(check_type_list(node.variables.get("kube_nat_nodeport_addresses") or []))
     for name in FAMILIES if node.switch("node_kube_nat", True) else ():
         networks = [text for text in of_family(given, name) if not ip_network(text).is_loopback]

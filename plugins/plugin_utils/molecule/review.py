@@ -19,13 +19,14 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..change.judge.accepted_names import AcceptedNames, without_codes
 from ..change.judge.gate import REFUSING
 from ..change.report import containers as of_report
+from ..change.report.causing_edits import cause_sentence, refused_edits
 from ..change.report.entries import EntryKind
 from ..common.report.host_ranges import compact_hosts
 from ..common.report.junit import FAILURE, SKIPPED, Case
 from ..common.variables.entry_lists import EXPECT
 from .base import BaseCheckout
 from .checkout import Checkout, read_json
-from .failure import Failure, StepFailed
+from .failure import Failure, StepFailed, undo_advice
 from .isolation import review_command
 from .plan import Plan
 from .review_files import ReviewFiles, ScenarioResult
@@ -112,16 +113,18 @@ class ChangeReview:
         self._save(headline, notes, path)
         self._head.show(f"Review of the change: {self._files.path.with_suffix('.html')}")
         if refused or _is_refusal(saved):
-            raise ReviewRefused(self._refusal(verdict, saved["verdict"], refused))
+            raise ReviewRefused(self._refusal(verdict, saved, refused))
         return Case(_CASE, "", "", [text for texts in warnings.values() for text in texts])
 
     def _save(self, verdict: str, notes: Sequence[str], path: Path | None = None) -> None:
         """``path``: the role's review."""
         markdown, page = _formats_of(path) or ("", "")
-        self._files.save(ScenarioResult(verdict, notes, markdown, page, writer_changes=self._plan.writer_changes))
+        self._files.save(ScenarioResult(verdict, notes, markdown, page, writer_changes=self._plan.writer_changes,
+                                        entries=read_json(path)["entries"] if path else ()))
 
-    def _refusal(self, verdict: str, data: Mapping[str, Any], left: Sequence[str]) -> Failure:
-        """``data``: the verdict in the role's review. ``left``: the hosts that the playbook leaves unaccepted."""
+    def _refusal(self, verdict: str, saved: Mapping[str, Any], left: Sequence[str]) -> Failure:
+        """``saved``: the role's review. ``left``: the hosts that the playbook leaves unaccepted."""
+        data = saved["verdict"]
         harms = [harm for harm in data["harms"] if harm["ruling"] == "refused"]
         reasons = [f"{harm['subject'] or harm['kind']} on {compact_hosts(harm['hosts'])}: {harm['text']}"
                    for harm in harms]
@@ -137,7 +140,7 @@ class ChangeReview:
         if expected := subjects & {entry.subject for node in self._plan.nodes for entry in node.expectations}:
             advice.insert(0, f"Verify also sends {first_names(sorted(expected))}. So if that may break, correct or "
                              f"remove its entry in {EXPECT}")
-        return Failure(f"{verdict}: {reasons[0]}", advice, reasons[1:])
+        return _with_first_cause(verdict, [] if left else refused_edits(saved), advice, reasons)
 
     def _about_left_hosts(self, left: Sequence[str]) -> str:
         alike = [host for host, tested in self._plan.hosts.same_as.items() if tested in left]
@@ -167,6 +170,13 @@ class ChangeReview:
             failure = error
         # A role other than node adds its name.
         return failure, min(work.glob(f"nodenet/{of_report.NAME}*.json"), key=lambda path: path.stem, default=None)
+
+
+def _with_first_cause(verdict: str, edits: Sequence[str], advice: Sequence[str], reasons: Sequence[str]) -> Failure:
+    """Return a refusal that begins with its edits. If no edit is known, it begins with the first reason."""
+    if not edits:
+        return Failure(f"{verdict}: {reasons[0]}", advice, reasons[1:])
+    return Failure(f"{verdict}. {cause_sentence(edits)}", [undo_advice(edits), *advice], reasons)
 
 
 def _is_refusal(saved: Any) -> bool:

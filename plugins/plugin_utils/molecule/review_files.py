@@ -10,18 +10,19 @@ and the first lines say whether the run has passed, or else why not.
 from __future__ import annotations
 
 import html
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ...module_utils.messages import printable
 from ..change.report.containers import NAME
-from ..common.report.markdown import as_text, bullets, code_block
+from ..common.report.markdown import FOLD, UNFOLD, as_text, bullets, code_block
 from .checkout import Checkout, read_json
 from .failure import Failure
 from .isolation import write_json
 
-_MOST_LINES = 60
+#: The lines of details that the files have, and how many they show without a fold.
+_MOST_LINES, _MOST_OPEN_LINES = 60, 4
 _EMPTY_PAGE = ('<!doctype html>\n<html lang="en"><meta charset="utf-8"><title>Molecule</title>\n'
                "<header></header></html>\n")
 
@@ -42,6 +43,8 @@ class ScenarioResult(NamedTuple):
     failure: Sequence[Any] = ("",)
     #: Who will write the Services, if that changes. This stands directly below the title.
     writer_changes: Sequence[str] = ()
+    #: ``entries`` of the role's review, in which verify looks for the edit that makes it fail.
+    entries: Sequence[Mapping[str, Any]] = ()
 
     @property
     def title(self) -> str:
@@ -91,19 +94,18 @@ class ReviewFiles:
         write_json(self._state, result._asdict())
         (cause, *advice), details = result.cause, list(map(printable, Failure(*result.failure).details[:_MOST_LINES]))
         writers = _sentences(result.writer_changes)
+        markdown, page = _formats_of_details(details)
         _write(self.path, [f"# {result.title}", "", *(f"> **Warning:** {as_text(text)}.\n" for text in writers),
                            f"**{as_text(cause)}**", "",
                            *(f"{as_text(text)}\n" for text in advice),
-                           *(code_block("text", details) if details else ()),
-                           *bullets(result.remarks), "", result.markdown])
+                           *markdown, *bullets(result.remarks), "", result.markdown])
         before, header, after = (result.page or _EMPTY_PAGE).partition("<header>")
         _write(self.path.with_suffix(".html"), [
             before + header, f"<h1>{result.title}</h1>",
             *(f'<p class="card alarm"><strong>Warning:</strong> {html.escape(text)}.</p>' for text in writers),
             f"<p><strong>{html.escape(cause)}</strong></p>",
             *(f"<p>{html.escape(text)}</p>" for text in advice),
-            *([f"<pre>{html.escape(chr(10).join(details))}</pre>"] if details else ()),
-            *(f"<p>{html.escape(text)}</p>" for text in result.remarks), after])
+            *page, *(f"<p>{html.escape(text)}</p>" for text in result.remarks), after])
 
     def add_failure(self, step: str, failure: Failure) -> None:
         """Save why a step has failed, unless an earlier one has."""
@@ -117,6 +119,17 @@ class ReviewFiles:
         result = self.read() or ScenarioResult()
         if result.failed_step in ("", step):
             self.save(result._replace(**fields))
+
+
+def _formats_of_details(lines: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return traces or output as lines of Markdown and of HTML."""
+    if not lines:
+        return [], []
+    markdown, page = code_block("text", lines), f"<pre>{html.escape(chr(10).join(lines))}</pre>"
+    if len(lines) <= _MOST_OPEN_LINES:
+        return markdown, [page]
+    title = "<summary>Details of the failure</summary>"
+    return [FOLD, title, "", *markdown, "", UNFOLD, ""], [FOLD, title, page, UNFOLD]
 
 
 def _write(path: Path, lines: Sequence[str]) -> None:

@@ -27,10 +27,10 @@ from ..common.variables.entry_lists import EXPECT
 from .base import BASE, BaseCheckout
 from .causes import find_causes
 from .checkout import Checkout, read_json
-from .checks import ways_out
 from .containers import Containers
 from .earlier import EarlierNode
 from .export import Export
+from .failed_checks import verify_failure
 from .failure import Failure, StepFailed
 from .isolation import (
     converge_command,
@@ -38,7 +38,7 @@ from .isolation import (
 )
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
-from .plan import Plan, failures, make_plan, summary
+from .plan import Plan, make_plan, summary
 from .review import ChangeReview, ReviewRefused, changing_tasks
 from .review_files import ReviewFiles, ScenarioResult
 from .sending import send_checks
@@ -219,10 +219,11 @@ class Scenario:
         for line in summary(plan):
             self._show(line)
         if failed:
-            headline, *details = failures(failed, causes)
-            for line in details:
+            review = self._files.read() if self._revision else None
+            failure = verify_failure(failed, causes, review.entries if review else ())
+            for line in failure.details:
                 self._show(line)
-            raise StepFailed(Failure(headline, ways_out([check for check, _result in failed]), details))
+            raise StepFailed(failure)
         if self._revision:
             self._files.add_success(f"Verify has passed all {len(plan.checks.all)} checks")
         return False

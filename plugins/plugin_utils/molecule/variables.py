@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
 from functools import cache
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from ansible.errors import AnsibleError, AnsibleUndefinedVariable
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -40,6 +40,8 @@ class InventoryHost(TypedDict):
     variables: dict[str, Any]
     #: Each unknown name, with the variable that was probably meant.
     misspelled: dict[str, str]
+    #: Why its lists of entries cannot be joined.
+    problem: NotRequired[str]
 
 
 @cache
@@ -75,7 +77,7 @@ def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:
     try:
         _join_parts(variables)
     except ValueError as error:
-        raise ScenarioError(f"{host}: {error}") from None
+        return {"variables": {}, "misspelled": {}, "problem": str(error)}
     if destination := read_destination(raw, templar):
         variables[DESTINATION] = list(destination)
     return {"variables": variables, "misspelled": without_used(dict(misspelled(raw)), raw, ())}

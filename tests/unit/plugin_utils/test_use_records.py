@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewedUse
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_entries, format_markdown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import RecordedUse, review_uses
 
@@ -87,6 +88,13 @@ def test_the_markdown_of_a_review_fits_into_a_comment():
     assert len(text) <= 60_000 and "```\n\n</details>" in details
     for part in ("has losses", "**Loss:**", "-e nodenet_accept=shop/web -e nodenet_plan=review.json", "**Cut:**"):
         assert part in first
+
+
+def test_the_markdown_of_a_refusal_names_the_edit_before_the_codes():
+    [review] = review_uses([use(node1=record(REFUSING, [LOSS]))])
+    review.fleet.entries[0] = review.fleet.entries[0]._replace(kind=EntryKind.OPTION, title="an option")
+    text = format_markdown(review.fleet, {}, name="review")
+    assert text.index("The cause is this edit: an option") < text.index("nodenet_accept=shop/web@")
 
 
 def test_the_result_of_a_look_holds_however_long_other_hosts_take(monkeypatch):

@@ -53,6 +53,7 @@ _SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", Ent
 _NO_EDITS = {EntryKind.WRITER: "another writer of Services", EntryKind.EFFECTIVE: "pools that take effect",
              EntryKind.DRIFT: "drift", EntryKind.HOST: "changes of the host",
              EntryKind.INEFFECTIVE: "entries without effect", EntryKind.UNKNOWN: "unknown effects or causes"}
+EDIT_KINDS = tuple(kind for kind in EntryKind if kind not in _SIGNS)
 OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
 OF_MISSING_EFFECTS = (EntryKind.INEFFECTIVE, EntryKind.UNTRACED)
 

@@ -30,6 +30,7 @@ from ...common.report.own_values import join_own_values
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
 from ..judge.verdict import Risk
+from .causing_edits import cause_sentence, refused_edits
 from .entries import Entry, count_of, counted_as, terminal_lines
 from .expectations import count_expectations, count_not_met
 from .fleet import Fleet
@@ -146,7 +147,7 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
     These are the verdict, the command, the summary, and the details: the items of ``about``, the table, the lines of
     ``window`` by subject, what changes for traffic, and one diff for each group of hosts.
     """
-    lines = _heading(fleet, preview)
+    lines = _heading(fleet, preview) + _cause(fleet)
     for text, hosts in first_warnings(fleet).items():
         lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
     summary = [line for entry in fleet.entries for line in _markdown_entry(entry)]
@@ -163,6 +164,15 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
                         "plan.json has the whole summary. For the rest, plan fewer hosts or changes.")
     return document([*lines, "", FOLD, "<summary>Details</summary>", *details, "", UNFOLD], _MAX_COMMENT,
                     f"{name}.json has the whole summary, {name}.html more details, and --diff all rules.")
+
+
+def _cause(fleet: Fleet) -> list[str]:
+    """Return the lines that name the refused edits. They stand before the command, whose names can have many codes."""
+    if not fleet.verdict.refused:
+        return []
+    edits = refused_edits({"entries": [entry.data() for entry in fleet.entries],
+                           "verdict": verdict_data(fleet.verdict)})
+    return [f"{as_text(cause_sentence(edits))}.", ""] if edits else []
 
 
 def _with_command(summary: list[str], sentences: Sequence[str]) -> list[str]:
