@@ -230,6 +230,6 @@ def test_a_variable_of_an_own_role_is_accepted_while_the_playbook_uses_it(window
     (window.fleet.folder / "roles/nodenat/tasks").mkdir(parents=True)
     window.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_service_cidrs }}"}}])
     run = site(window.fleet, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
-    assert run.returncode == 0 and "is not a variable" not in run.stdout + run.stderr, run.stdout
+    assert "is not a variable" not in run.ok().flat
     run = site(window.fleet, "--check")
-    assert run.returncode != 0 and "nodenat_service_cidrs is not a variable" in run.stdout
+    run.failed("nodenat_service_cidrs is not a variable")
