@@ -20,7 +20,7 @@ _INSTALLING = ("apt", "package")
 _NOT_IN_CONTAINERS = ("apt_key", "apt_repository", "deb822_repository", "get_url", "git", "modprobe", "mount", "pip",
                       "reboot", "subversion", "uri")
 _SKIP = "give it the tag molecule-notest, or add one of its tags to skip_tags in settings.yml"
-_ADD_PACKAGE = "add its Debian package to the file packages beside settings.yml"
+_ADD_PACKAGE = "add its Debian package to the file packages beside molecule.yml"
 _VAULT = ("A value is encrypted with Ansible Vault, and this run has no password for it. Set "
           "ANSIBLE_VAULT_PASSWORD_FILE to the absolute path of a file with that password")
 #: Ansible gives a callback no type of an error, and calls none for a file of variables.
@@ -88,6 +88,11 @@ class FailedTask(NamedTuple):
         if self.module in _NOT_IN_CONTAINERS:
             return [f"This task cannot work in a container: {_SKIP}"]
         return []
+
+
+def undo_advice(edits: Sequence[str]) -> str:
+    """Return the first way out of a failure that some edits cause."""
+    return f"If that is a mistake, correct or undo {'these edits' if edits[1:] else 'this edit'}"
 
 
 def playbook_failure(problem: str, task: FailedTask | None, lines: Sequence[str]) -> Failure:
