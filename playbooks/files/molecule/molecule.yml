@@ -1,5 +1,5 @@
 ---
-# Tests your variables for metal.nodenet on containers. Your choices are in settings.yml.
+# Tests your variables for metal.nodenet on containers. Your choices are in config/settings.yml.
 prerun: false
 ansible:
   cfg:

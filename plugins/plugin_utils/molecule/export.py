@@ -16,6 +16,7 @@ from ipaddress import ip_address
 from itertools import chain, zip_longest
 from typing import Any, TypeVar
 
+from ...module_utils.cluster.conversions import as_flag, as_list, as_number, as_text
 from ...module_utils.expectations.layout import ClusterLayout
 from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ..change.look.exported_pods import ExportedPods
@@ -115,11 +116,12 @@ class Export:
 
 def _endpoints(endpoint_slice: Item) -> Iterator[Endpoint]:
     for entry in endpoint_slice.get("endpoints") or ():
-        conditions = entry.get("conditions") or {}
+        conditions = {name: as_flag(flag) for name, flag in (entry.get("conditions") or {}).items()}
         for port in endpoint_slice.get("ports") or ():
             if entry.get("addresses") and port.get("port"):
                 yield Endpoint(
-                    plain(entry["addresses"][0]), port.get("name") or "", port.get("protocol") or "TCP",
-                    int(port["port"]), entry.get("nodeName") or "", ready=conditions.get("ready") is not False,
+                    plain(as_list(entry["addresses"])[0]), as_text(port.get("name")) or "",
+                    port.get("protocol") or "TCP", as_number(port["port"]), entry.get("nodeName") or "",
+                    ready=conditions.get("ready") is not False,
                     draining=conditions.get("serving") is not False and bool(conditions.get("terminating")),
                     has_hints=bool(entry.get("hints")))

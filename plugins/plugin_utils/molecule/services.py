@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from ...module_utils.cluster.conversions import as_list, as_number, as_text
 from ...module_utils.cluster.reduce import proxy_config_text
 from ...module_utils.kube_proxy.gates import EXTERNAL_IPS_GATE
 from .checks import Checks
@@ -86,13 +87,15 @@ def _frontends(service: Item, node: Node) -> Iterator[_Frontend]:
     # With ipMode Proxy, the load balancer sends its connections to the node port.
     balancers = [entry["ip"] for entry in value(service, "status", "loadBalancer", "ingress") or ()
                  if entry.get("ip") and entry.get("ipMode") != "Proxy"]
+    external = as_list(spec.get("externalIPs") or ())
     for cluster_ip in _cluster_ips(service):
         for port in spec.get("ports") or ():
-            yield _Frontend(_CLUSTER_IP, cluster_ip, port["port"], port)
+            number = as_number(port["port"])
+            yield _Frontend(_CLUSTER_IP, cluster_ip, number, port)
             if port.get("nodePort") and (address := node.address(family(cluster_ip))):
-                yield _Frontend(_NODE_PORT, address, port["nodePort"], port)
-            for kind, addresses in ((_EXTERNAL_IP, spec.get("externalIPs") or ()), (_LOAD_BALANCER, balancers)):
-                yield from (_Frontend(kind, plain(address), port["port"], port) for address in addresses
+                yield _Frontend(_NODE_PORT, address, as_number(port["nodePort"]), port)
+            for kind, addresses in ((_EXTERNAL_IP, external), (_LOAD_BALANCER, balancers)):
+                yield from (_Frontend(kind, plain(address), number, port) for address in addresses
                             if family(address) == family(cluster_ip))
 
 
@@ -172,7 +175,7 @@ class ServiceChecks:
         """Return which endpoints reply, or how connections fail."""
         endpoints = [endpoint for endpoint in self._export.endpoints[name_of(service)]
                      if (endpoint.port_name, endpoint.protocol, family(endpoint.address)) == (
-                         frontend.spec.get("name") or "", _protocol(frontend.spec), family(frontend.address))]
+                         as_text(frontend.spec.get("name")) or "", _protocol(frontend.spec), family(frontend.address))]
         if not _usable(endpoints):
             return self._failure("refused", frontend)
         selected = _usable([endpoint for endpoint in endpoints if not local or endpoint.node == self._node.name])
