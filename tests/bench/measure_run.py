@@ -21,6 +21,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
 
@@ -46,7 +47,7 @@ def main(arguments: dict[str, Any], name: str = "kube_nat_chains") -> dict[str, 
     Nft.run = recorded_run
     AnsibleModule.warn = lambda _self, _text, **_options: None
     output = io.StringIO()
-    with contextlib.suppress(SystemExit), contextlib.redirect_stdout(output), patch_module_args(arguments):
+    with contextlib.suppress(SystemExit), contextlib.redirect_stdout(output), patch_module_args(packed(arguments)):
         module.main()
     result = json.loads(output.getvalue())
     if result.get("failed"):

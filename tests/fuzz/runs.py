@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed, unpacked
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, DesiredState
@@ -85,10 +86,12 @@ class Rejected(NamedTuple):
 def module_params(name: str, **options: Any) -> dict[str, Any] | None:
     """Return the parameters that Ansible passes to a module for these options, None if Ansible rejects them."""
     try:
-        result = _validators[name].validate({"state": "rendered", **options})
+        result = _validators[name].validate(packed({"state": "rendered", **options}))
     except (TypeError, ValueError, AttributeError, RecursionError, OverflowError):
         return None  # errors of Ansible's type conversion
-    return None if result.error_messages else with_one_file(dict(result.validated_parameters))
+    if result.error_messages:
+        return None
+    return with_one_file(unpacked(result.validated_parameters, modules.MODULES[name].options.argument_spec()))
 
 
 def run(name: str, params: dict[str, Any]) -> Output | Rejected:
