@@ -93,7 +93,8 @@
   old: "if options.nodeport_networks(family):"
   new: "if False:"
 - what: UDP flows to a removed endpoint are not deleted
-  scenario: kube_nat
+  tests: tests/integration/write/kube_nat_chains/test_flows.py
+  test: test_f077_only_flows_to_a_removed_pod_are_deleted
   file: plugins/module_utils/kube_proxy/stale_flows.py
   old: "if keep or old:"
   new: "if False:"
@@ -113,7 +114,8 @@
   old: "negated=True) for set_id in excluded))"
   new: "negated=True) for set_id in excluded[:0]))"
 - what: The fixed source address is ignored
-  scenario: calico_masq
+  tests: tests/integration/write/calico_masq/test_calico_masq.py
+  test: test_f094_ipv4_source_address_is_not_used_for_ipv6
   file: plugins/module_utils/felix/masquerade/chains.py
   old: "if options.nat_outgoing_address and family == IPV4:"
   new: "if False:"
@@ -133,7 +135,8 @@
   old: "{shared_chains.POSTROUTING_FIP: to_snat}"
   new: "{shared_chains.POSTROUTING_FIP: None}"
 - what: Flows of a moved floating IP are not deleted
-  scenario: floating_ip
+  tests: tests/integration/write/floating_ip/test_calico_floating.py
+  test: test_only_flows_of_changed_floating_ips_are_deleted
   file: plugins/module_utils/felix/floating_ips/module.py
   old: "if options.conntrack_cleanup else"
   new: "if False else"
@@ -178,7 +181,8 @@
   old: '    _jump("OUTPUT", chain_names.SERVICES, _PORTALS),'
   new: ""
 - what: Chains of deleted services are not removed
-  scenario: kube_nat
+  tests: tests/integration/write/other_programs/test_foreign.py
+  test: test_f021_a_stale_chain_that_a_foreign_rule_uses_is_emptied_with_a_warning
   file: plugins/module_utils/kube_proxy/iptables/ownership.py
   old: "return name.startswith(chain_names.SERVICE_PREFIXES) or name in fixed"
   new: "return name in fixed"

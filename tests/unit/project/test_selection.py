@@ -119,8 +119,9 @@ def _listed():
 def test_ci_runs_the_same_commands_however_late_it_is(tmp_path, minute) -> None:
     done, calls = _ci(tmp_path, minute=minute)
     assert (done.returncode, set(calls)) == (0, _listed())
-    for name in ("kube_nat", "calico_masq", "floating_ip", "service_loop_block"):
+    for name in ("kube_nat", "calico_masq", "service_loop_block"):
         assert f"molecule STEPS=converge,idempotence,verify SCENARIO={name}" in calls
+    assert "molecule SCENARIO=floating_ip" in calls
     assert "lab TESTS=tests/lab/test_month.py" in calls
 
 
