@@ -75,6 +75,7 @@ class _LoadedSide:
         assert not result.get("failed"), result["msg"]
         write_options(agent, self._folder / "pki", min_sync_period=1)
         self.pid = self._cleanup.enter_context(follower(agent)).process.pid
+        assert "Seccomp:\t2" in Path(f"/proc/{self.pid}/status").read_text()
 
     def start_kube_proxy(self) -> None:
         period = {"minSyncPeriod": "1s"}

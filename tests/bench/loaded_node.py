@@ -14,6 +14,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 
 from bench.clusters import cluster
 from support.fakes.cluster_api import HOST, PORT
@@ -43,14 +44,15 @@ while True:
 
 
 class ConfinedAgent(Agent):
-    """Runs with the capabilities of the unit ``nodenet-follow``, and has ``/run`` in memory, as under systemd."""
+    """Runs with the capabilities and the system calls of the unit ``nodenet-follow``, and has ``/run`` in memory."""
 
     def command(self, *words: str) -> list[str]:
         command = super().command(*words)
         start = command.index(sys.executable)
         return [*command[:start], "unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs /run && exec "$@"', "sh",
                 "setpriv", "--no-new-privs",
-                "--bounding-set=-all,+net_admin,+net_raw,+sys_ptrace,+sys_admin", *command[start:]]
+                "--bounding-set=-all,+net_admin,+net_raw,+sys_ptrace,+sys_admin",
+                sys.executable, str(Path(__file__).with_name("unit_filter.py")), *command[start:]]
 
 
 def mixed_cluster(services: int) -> list[Object]:

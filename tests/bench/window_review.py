@@ -53,11 +53,13 @@ class Cost(NamedTuple):
     megabytes: float
     executions: list[int]
     output: str
+    wall_seconds: float
 
     def __str__(self):
         return (f"{self.seconds:.2f} s (nodes {self.node_seconds:.2f} s, "
                 f"controller {self.seconds - self.node_seconds:.2f} s and {self.megabytes:.0f} MB), "
-                f"{min(self.executions)} to {max(self.executions)} executions on each node")
+                f"{min(self.executions)} to {max(self.executions)} executions on each node; "
+                f"it takes {self.wall_seconds:.0f} s")
 
 
 def export(services, nodes, moved):
@@ -124,7 +126,8 @@ def run(folder, *arguments):
     on_nodes = sum(60 * int(minutes) + float(seconds)
                    for minutes, seconds in re.findall(r"(\d+)m([\d.]+)s", "".join(times)))
     return Cost(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before, on_nodes, megabytes,
-                [text.count("\n") // 2 for text in times], (folder / "output").read_text())
+                [text.count("\n") // 2 for text in times], (folder / "output").read_text(),
+                time.monotonic() - end + TIME_LIMIT)
 
 
 def median_run(rounds, folder, *arguments):
