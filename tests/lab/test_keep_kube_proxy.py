@@ -25,6 +25,7 @@ from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of, type_commands
 from support.harness.manual_page import PageBlock, blocks_of
 from support.harness.waiting import wait_until
+from support.packets.traffic import run_server
 
 pytestmark = pytest.mark.spoils_lab
 
@@ -109,6 +110,8 @@ def followers() -> dict[str, str]:
 @pytest.fixture(scope="module")
 def cni(lab: Lab) -> Iterator[LabCni]:
     with ExitStack() as cleanup:
+        # The server of the page's second expectation.
+        cleanup.enter_context(run_server(lab.network["client"], "outside", SERVER_PORT))
         yield LabCni(lab, {1: "bridge", 2: "flannel", 3: "flannel"}, cleanup)
 
 
