@@ -903,7 +903,6 @@ releases:
           does not count them as edits.
         - Follow - ``apply`` can store the options while kube-proxy runs, so that
           ``nodenet-follow`` takes over as soon as kube-proxy ends.
-        - General - The manual begins with a short guide and recipes.
         - Input - A warning names pools of an Installation and floating IPs of a workload
           that produce no rules.
         - Modules - A warning names saved firewall files that contain the collection's
@@ -1331,9 +1330,6 @@ releases:
         - Follow - It raises ``nf_conntrack_max`` as kube-proxy does, and takes the
           section ``conntrack`` of kube-proxy's configuration from the export. ``follow_conntrack``
           overrides that.
-        - General - The manual has a page for troubleshooting, and an index of all
-          variables.
-        - General - The manual has tested settings for firewalld and ufw.
         - Modules (floating_ip) - A mapping that names a pod of a Deployment, DaemonSet
           or Job gets a warning.
         - Modules - In ``ansible-doc``, internal modules and options begin with "Internal".
@@ -1372,6 +1368,12 @@ releases:
         - Change windows - No node of a batch of ``apply`` is written or confirmed
           if another one has failed. Before, that held only with ``node_probe_expectations``.
           Leave out a node that is down with ``--limit``.
+        - Change windows - If you have copied the example inventory, remove ``nodenet_serial``
+          and ``nodenet_commit_confirm_timeout`` from your copy. Even with their default
+          values, they switch off the limit of the batches and the longer guard.
+        - Change windows (AWX) - If your workflow rolls a failed write back, end it
+          with a job that fails after the rollback, as ``docs/awx.md`` shows. Otherwise
+          a failed window stays green.
         - Change windows - With ``node_probe_expectations``, ``--check`` fails if
           the real run would refuse to write, as with the strategy ``free``.
         - Change windows - ``remove`` no longer fails beside a running kube-proxy
@@ -1385,6 +1387,8 @@ releases:
           that no pod has.
         - Diagnosis - With ``node_kube_nat`` set to false, an audit still compares
           the rules of a running kube-proxy, so it can now fail for them.
+        - Molecule - On GitLab, move your CI files away and run ``molecule_init``
+          again. Only the new jobs check that a trial merge is of their own commit.
         - Roles - A batch that is not confirmed ends the play for all hosts, so their
           handlers do not run. Put ``flush_handlers`` before the role. If you remove
           ``serial``, a drain in ``pre_tasks`` covers all nodes at once.
@@ -1422,7 +1426,7 @@ releases:
           of another node.
         - Change windows - The example inventory set ``nodenet_serial`` and ``nodenet_commit_confirm_timeout``
           to their defaults, which switched off the limit of the batches and the longer
-          guard. Remove both lines from your copy.
+          guard.
         - Change windows - The printed undo command of the role contacts only the
           hosts that the run has written. It repeats the state directory and the login
           if the play sets them.
@@ -1431,11 +1435,6 @@ releases:
         - Change windows - ``nodenet_plan`` accepts a value or a path that was pasted
           with its quotes. A text that is too long for a path is refused with a short
           excerpt.
-        - Change windows - the execution environment in the manual installs git before
-          it installs the collection.
-        - Change windows - the workflow for AWX in the manual ends with a job that
-          fails after a rollback. Add that job to your workflow, or a failed window
-          stays green.
         - Diagnosis (explain) - If ``ansible_host`` or another setting of the connection
           was computed from ``inventory_hostname``, it read the first host in place
           of each other node.
@@ -1453,8 +1452,6 @@ releases:
           is already large enough.
         - General - AWX lists the whole review, result and audit, and the names to
           accept. It showed only the first 1,024 characters of each.
-        - General - The recipe for a new node said to join it without Felix, and did
-          not install the follower.
         - Input - A list that was typed with brackets or quotes, such as ``-e nodenet_serial=[1,50%]``,
           is read as that list. If a space has cut it off, the error says so.
         - Molecule - A new export in which the pod of a floating IP has restarted
@@ -1468,11 +1465,7 @@ releases:
         - Molecule - in a branch pipeline of GitLab, the jobs molecule and preview
           use GitLab's trial merge only if it is of the job's commit, and a fork fetches
           it from the project that has the merge request. The job preview compares
-          with the target of the request, not always with the default branch. To get
-          these jobs, move your CI files away and run ``molecule_init`` again.
-        - Roles (review) - the manual says that the pin, the guard and the rollback
-          cover only the collection's roles, and no other roles or tasks of the same
-          playbook.
+          with the target of the request, not always with the default branch.
         - Roles - A second use of the role in one command took the undo command out
           of the result.
         - Roles - An export that one node had found to be partial or old was still
@@ -1483,7 +1476,7 @@ releases:
           accepted names stay valid, because the new result ``traffic.changes.key_texts``
           has the texts that identify such a change.
         - Change windows - A review that finds kube-proxy running says how to keep
-          it, and how to replace it. The guide has a page for nodes that keep it.
+          it, and how to replace it.
         - Change windows - If no connection has worked on the canary before its write,
           the next node is written alone, too.
         - Change windows - Reports and results name no module that only stores its
@@ -1506,17 +1499,14 @@ releases:
           names the addresses that Calico's differing rules affect.
         - Diagnosis - An audit warns about endpoints on a bridge that no pod of the
           node has.
-        - General - The manual has a recipe for the NAT address of a group, and a
-          section for a cancelled job. The runbook uses ``site.yml``. ``docs/writing-rules.md``
-          is now ``docs/exports.md``, and Molecule has one page.
         - Modules (commit_guard) - The new result ``wrote`` says what a run has written.
         - Molecule - The scenario checks the Services of a host whose ``node_kube_nat``
           is false. Its container gets kube-proxy's rules from the export as a stand-in,
           so a floating IP or a blocked range that breaks a Service now fails.
+        - Molecule - The scenario warns if two hosts of the inventory can be the same
+          machine, in its output and in ``review.md``.
         - Molecule - The scenario uses the vault password files that ``ansible.cfg``
           names.
-        - Molecule - The scenario warns about such hosts of the inventory in its output
-          and in ``review.md``.
         - Molecule - ``review.md`` begins with the result of the whole run, its first
           cause and a way out. It is also written for bad input. If a connection arrives
           at the wrong pod, verify names the floating IP, Service or rule that took
