@@ -37,6 +37,15 @@ class HardenedSite:
     def run_release(self, release, *options):
         run_release(release, self.fleet.folder, "site.yml", *options).ok()
 
+    def write_first_service(self, release=""):
+        """Write one Service, and add another to the export. No release reads the files of a later one."""
+        self.add_service()
+        if release:
+            self.run_release(release)
+        else:
+            self.fleet.run("site.yml").ok()
+        self.add_service()
+
     def has_services_and_forwards(self):
         return (f"default/web{self.services - 1}" in json.dumps(self.fleet.saves())
                 and self.node.exec("sysctl", "-n", "net.ipv4.ip_forward").strip() == "1")
@@ -45,15 +54,12 @@ class HardenedSite:
 @pytest.fixture
 def site(tmp_path):
     with node() as network:
-        site = HardenedSite(tmp_path, network)
-        site.add_service()
-        site.fleet.run("site.yml").ok()
-        site.add_service()
-        yield site
+        yield HardenedSite(tmp_path, network)
 
 
 @pytest.mark.ci
 def test_a_pinned_run_repairs_what_a_hardening_task_has_reset(site):
+    site.write_first_service()
     site.fleet.run("site.yml", "--check").ok()
     assert [group["host_changes"] for group in site.fleet.read(PLAN)["groups"]] == [[]]
     site.fleet.run("site.yml", nodenet_plan=PLAN, node_probe_expectations=True).ok()
@@ -64,6 +70,7 @@ def test_a_pinned_run_repairs_what_a_hardening_task_has_reset(site):
 
 @pytest.mark.parametrize("is_upgraded", [False, True], ids=["written by 0.11.0", "written after an upgrade"])
 def test_so_does_one_with_a_plan_of_0_11(site, is_upgraded):
+    site.write_first_service(RELEASE_0_11)
     site.run_release(RELEASE_0_11, "--check")
     assert site.fleet.read(PLAN)["plan_format"] == 10
     if is_upgraded:
@@ -74,6 +81,7 @@ def test_so_does_one_with_a_plan_of_0_11(site, is_upgraded):
 
 
 def test_a_plan_of_0_12_allows_only_the_changes_that_it_names(site):
+    site.write_first_service(RELEASE_0_12)
     site.run_release(RELEASE_0_12, "--check")
     site.fleet.run("site.yml", nodenet_plan=PLAN).failed("did not show these changes of the host: sysctl")
     # This review has the sysctl, because the refused run has left it off.
