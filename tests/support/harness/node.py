@@ -104,6 +104,10 @@ class Node:
         self._in_namespace(lambda: wait_until(lambda: _is_settled(name) and _is_settled(f"{name}-far"),
                                               f"{name} has its link-local address"))
 
+    def forward(self) -> None:
+        """Forward packets. A new namespace has the setting of this machine for IPv4, and none for IPv6."""
+        self.exec("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
+
     def tool(self, family: str, what: str = "") -> str:
         """Return the name of a tool, such as ``iptables-nft-save``."""
         return f"{'iptables' if family == 'ipv4' else 'ip6tables'}-{self.backend}{what}"

@@ -41,6 +41,14 @@ class Window:
                                     (service_loop_block, {"cidrs": []})):
                 changed(host, module=module, dataplane=kind, **entries, **common)
 
+    def add_pods(self):
+        """Let each node forward to a pod, so that its floating IP has an effect."""
+        for name, host in self.fleet.nodes.items():
+            host.add_interface("cali1", [])
+            host.ip("route", "add", f"10.244.{name[-1]}.10", "dev", "cali1")
+            host.ip("route", "add", "default", "via", "192.0.2.1")
+            host.forward()
+
     def set(self, floating_hosts, **variables):
         self.fleet.set_variables(**{**self._common, **variables})
         inventory = yaml.safe_load((self.fleet.folder / "inventory.yml").read_text())

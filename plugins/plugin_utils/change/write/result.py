@@ -10,6 +10,7 @@ controller that is killed leaves true ones.
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -153,7 +154,8 @@ def _advice(result: CommandResult) -> Iterator[str]:
     is_undone = result.is_write and bool(_hosts_with(result, *_UNDONE))
     said = [*result.notes, *(outcome.details for outcome in result.outcomes.values())]
     if result.reason and not is_undone and not any(result.reason in text for text in said):
-        yield masked(f"{result.reason[0].upper()}{result.reason[1:]}")
+        # A reason can also begin with the names of hosts.
+        yield masked(re.sub("^the ", "The ", result.reason))
     for handler, hosts in result.handlers.items():
         yield (f"The play has ended before its handlers. {handler!r} has not run on {compact_hosts(hosts)}, and the "
                "next run may not notify it again.")

@@ -131,6 +131,9 @@ def window(tmp_path):
 
 @pytest.mark.play
 def test_a_window_with_six_edits_has_short_lines(window):
+    for host in window.fleet.nodes.values():
+        host.ip("route", "add", "default", "via", "192.0.2.1")
+        host.forward()
     usual = {"kube_nat_detect_local": {"cidrs": ["10.244.0.0/14"]}, "nodenet_serial": "100%"}
     window.fleet.write("cluster.json", with_shop(80))
     window.set(["node1"], **usual, calico_nat_masq_pools=[POOL, *pools("10.245.0.0/16", "10.246.0.0/16")],
@@ -153,6 +156,8 @@ def test_a_window_with_six_edits_has_short_lines(window):
         (f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10. "
          "nothing on the nodes routes it to node2. Check that the "
          "network does", False),
+        (f"floating IP {FLOATING}: without effect on node2. the node has no pod at the address that it leads to",
+         False),
         ("pool 10.247.0.0/16 is added: masqueraded on node[1-3]; its addresses no longer count as the outside",
          False)]
 

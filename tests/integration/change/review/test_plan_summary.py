@@ -129,6 +129,7 @@ def window(request, tmp_path):
 @pytest.mark.play
 @pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
 def test_three_jobs_in_one_window(window):
+    window.add_pods()
     lines = window.plan(["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
                         calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
     assert lines == [
@@ -154,6 +155,7 @@ def test_three_jobs_in_one_window(window):
 
 @pytest.mark.play
 def test_a_floating_ip_is_checked_across_the_fleet(window):
+    window.add_pods()
     assert window.plan(["node1", "node2"]) == [
         (f"floating IP {FLOATING} is added: pod 10.244.2.10 on node2. 2 nodes will have it: node[1-2]", False)]
     assert window.plan([]) == [
@@ -164,13 +166,19 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
         (f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10; "
          f"{LOST} on node1. the route on node3 leads it to node1", True)]
     third.ip("route", "replace", FLOATING, "via", "192.0.2.12")
-    assert window.plan(["node2"]) == [(f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10. nothing shows "
-                                       "that a pod has the address 10.244.2.10. Check that one does", False)]
+    moves = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10"
+    assert window.plan(["node2"]) == [(moves, False)]
+    window.fleet.nodes["node2"].ip("link", "del", "cali1")
+    assert window.plan(["node2"]) == [
+        (f"{moves}. nothing shows that a pod has the address 10.244.2.10. Check that one does", False),
+        (f"floating IP {FLOATING}: without effect on node2. the node has no pod at the address that it leads to",
+         False)]
     assert window.plan(["node1"]) == []
 
 
 @pytest.mark.play
 def test_a_floating_ip_on_nodes_with_many_routes(window):
+    window.add_pods()
     routes = "".join(f"route add 172.16.{number // 250}.{number % 250} via 192.0.2.1\n" for number in range(1001))
     second, third = window.fleet.nodes["node2"], window.fleet.nodes["node3"]
     moves = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10; {LOST} on node1"

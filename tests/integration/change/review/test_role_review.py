@@ -23,6 +23,7 @@ from support.networks.window_network import NODES, WindowNetwork
 
 pytestmark = pytest.mark.play
 MOVES = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10"
+LEFT_TO_PROXY = "! Services: the collection leaves them to kube-proxy"
 NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
 REFUSES = {"node_refuse": ["losses"]}
 
@@ -41,7 +42,7 @@ def site(fleet, *options, play=None, **variables):
 
 def summaries(run):
     """Return the lines of each summary: the entries, failures and warnings, and the number of nodes."""
-    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:(?:\d+ edit|changes of the host).*\n)?\d+ nodes?: .*)"
+    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:(?:\d+ edit|changes of the host|another writer).*\n)?\d+ nodes?: .*)"
     return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(pattern, run.stdout)]
 
 
@@ -112,7 +113,7 @@ def test_a_floating_ip_moves_across_batches(window, keywords):
     fleet, warning = window.fleet, "cannot judge the losses of all hosts before its first write"
     set_window(window, ["node2"], node_kube_nat=False, **REFUSES)
     [summary] = summaries(site(fleet, "--check", play=keywords).ok())
-    assert summary[0] == f"~ {MOVES}"
+    assert summary[0].startswith(LEFT_TO_PROXY) and f"~ {MOVES}" in summary
     if "serial" in keywords:
         site(fleet, play=keywords).failed(f"With serial, this run {warning}", "tasks_from: review")
     play = {"hosts": "nodes", "gather_facts": False}
@@ -144,7 +145,7 @@ def test_a_first_play_accepts_a_loss_by_name(window):
     window.fleet.run(plays, node_accept=["198.51.100.99"]).failed(f"_accept={FLOATING}", "'198.51.100.99' is accepted")
     assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
     run = window.fleet.run(plays, node_accept=[FLOATING]).ok()
-    assert summaries(run)[0][0].startswith(f"LOSS (accepted) - floating IP {FLOATING}")
+    assert any(line.startswith(f"LOSS (accepted) - floating IP {FLOATING}") for line in summaries(run)[0])
     assert FLOATING not in window.fleet.nodes["node1"].save("ipv4")
 
 

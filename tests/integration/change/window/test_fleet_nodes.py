@@ -70,11 +70,14 @@ def test_the_module_refuses_nothing_on_a_node_without_rules(mode):
 @BOTH_WAYS
 def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
+    for host in site.fleet.nodes.values():
+        host.forward()
     export_with(site, ingress())
     site.set(**CALICO)
     site.fleet.run("site.yml").ok()
     site.fleet.nodes["node3"] = stack.enter_context(node())
     site.fleet.nodes["node3"].add_interface("eth0", ["192.0.2.13/24", "2001:db8::13/64"])
+    site.fleet.nodes["node3"].forward()
     site.export(pod=6)
     export_with(site, ingress(), ["node1", "node2", "node3"])
     site.set(**CALICO, **GATE)
@@ -144,7 +147,9 @@ def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
     site.set(**GATE)
     for run in (site.review().failed(), site.write().failed()):
         # After the recap, apply has a table with the result of each host.
-        assert run.text.partition("PLAY RECAP")[0].count("are refused") == 1 and "Origin:" not in run.text, run.text
+        before_recap = run.text.partition("PLAY RECAP")[0]
+        assert before_recap.count("are refused") + before_recap.count("the table shows which") == 1, run.text
+        assert "Origin:" not in run.text and "Node[1-2]" not in run.text, run.text
     assert "<h1>The plan has losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
@@ -243,6 +248,7 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
             host = fleet.nodes[f"node{number}"] = stack.enter_context(node())
             host.add_interface("eth0", [f"192.0.2.1{number}/24", f"2001:db8:1::1{number}/64"])
             host.add_interface("eth1", [f"172.20.0.1{number}/24"])
+            host.forward()
 
     variables = {
         "node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}", "node_prerequisites": False,

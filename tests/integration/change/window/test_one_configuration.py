@@ -50,7 +50,7 @@ def rules(fleet, host="node1"):
     return fleet.nodes[host].save("ipv4")
 
 
-def test_the_role_and_the_playbooks_agree_on_node_cluster_and_composed_lists(fleet):
+def test_the_role_and_the_playbooks_agree_on_node_cluster_and_composed_lists(fleet, routing):
     write_files(fleet.folder, COMPOSED)
     assert "WARNING" not in fleet.playbook("plan").ok().text
     fleet.write("host_vars/node1.yml", {f"{MAPPINGS}__mail": [{**MAIL, "internal": "10.244.1.7"}]})

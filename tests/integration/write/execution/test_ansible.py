@@ -96,7 +96,7 @@ FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.
 @pytest.mark.parametrize(("page", "changes", "shown"), [
     pytest.param(kube_nat_chains, 5, "default/web:http (tcp)", id="kube_nat_chains"),
     pytest.param(calico_masq, 5, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
-    pytest.param(floating_ip, 3, "--to-destination 10.244.1.5", id="floating_ip"),
+    pytest.param(floating_ip, 4, "--to-destination 10.244.1.5", id="floating_ip"),
     pytest.param(service_loop_block, 3, "-A cali-cidr-block -d 10.96.0.0/12", id="service_loop_block"),
     pytest.param(calico_host_ips, 3, "add cali40this-host 192.0.2.11", id="calico_host_ips"),
 ])
