@@ -1358,6 +1358,9 @@ releases:
   0.12.0:
     changes:
       breaking_changes:
+        - Change windows (AWX) - If your workflow rolls a failed write back, end it
+          with a job that fails after the rollback, as ``docs/awx.md`` shows. Otherwise
+          a failed window stays green.
         - Change windows - A node whose packages, sysctls, files, units or agent would
           change counts as changing, also for ``nodenet_fail_on``. A pinned run stops
           for such a change that its plan did not show. ``plan.json`` has format 11,
@@ -1365,15 +1368,12 @@ releases:
         - Change windows - After a refusal, or a batch that is not confirmed, no later
           play or role of the same command writes, also if the play has rescued or
           ignored the failure. To try again, start a new command.
-        - Change windows - No node of a batch of ``apply`` is written or confirmed
-          if another one has failed. Before, that held only with ``node_probe_expectations``.
-          Leave out a node that is down with ``--limit``.
         - Change windows - If you have copied the example inventory, remove ``nodenet_serial``
           and ``nodenet_commit_confirm_timeout`` from your copy. Even with their default
           values, they switch off the limit of the batches and the longer guard.
-        - Change windows (AWX) - If your workflow rolls a failed write back, end it
-          with a job that fails after the rollback, as ``docs/awx.md`` shows. Otherwise
-          a failed window stays green.
+        - Change windows - No node of a batch of ``apply`` is written or confirmed
+          if another one has failed. Before, that held only with ``node_probe_expectations``.
+          Leave out a node that is down with ``--limit``.
         - Change windows - With ``node_probe_expectations``, ``--check`` fails if
           the real run would refuse to write, as with the strategy ``free``.
         - Change windows - ``remove`` no longer fails beside a running kube-proxy
@@ -1503,10 +1503,10 @@ releases:
         - Molecule - The scenario checks the Services of a host whose ``node_kube_nat``
           is false. Its container gets kube-proxy's rules from the export as a stand-in,
           so a floating IP or a blocked range that breaks a Service now fails.
-        - Molecule - The scenario warns if two hosts of the inventory can be the same
-          machine, in its output and in ``review.md``.
         - Molecule - The scenario uses the vault password files that ``ansible.cfg``
           names.
+        - Molecule - The scenario warns if two hosts of the inventory can be the same
+          machine, in its output and in ``review.md``.
         - Molecule - ``review.md`` begins with the result of the whole run, its first
           cause and a way out. It is also written for bad input. If a connection arrives
           at the wrong pod, verify names the floating IP, Service or rule that took
@@ -1548,6 +1548,10 @@ releases:
           that rule. Servers outside then see the address in your inventory. Run the
           review first, which shows this. To keep the old source, remove the NAT address.
           To keep the jump at the end, set ``insert_mode`` to ``append``.
+        - All (can change rules) - Hand-written objects get two more defaults of the
+          API server. A port of an EndpointSlice without a name has the empty name,
+          and is no longer ignored. A Service with two ``clusterIPs`` and without
+          ``ipFamilies`` gets rules in both families.
         - Diagnosis (verify) - a node is ``broken`` if it stops all clients of a floating
           IP (``floating-ip-unreachable``), or if another node has that address (``floating-ip-taken``).
           To accept that, add the code to ``nodenet_ignore``.
@@ -1557,6 +1561,12 @@ releases:
         - Diagnosis (verify) - with ``node_kube_nat`` set to false, the rules of a
           kube-proxy that is down are compared, so the audit fails if they are stale
           or flushed. With correct rules, it is the warning ``agent-gone``.
+        - Modules - A task fails before it writes, also in check mode, if a misspelling
+          that it recognises would remove or redirect a rule of the node. This applies
+          to inline objects and to files, and to the name of a pod that the export
+          lacks while its floating IP leads to a pod that runs. Earlier releases warned
+          and removed the rule. Correct the input, or set ``allow_empty`` to write
+          it as it is.
         - Roles (review) - It is a loss if a run takes the effect from an entry that
           the inventory still has. For example, a blocked range covers a floating
           IP of another node, or the pod of a floating IP is now on a node that lacks
@@ -1566,6 +1576,20 @@ releases:
           wrote their old endpoints whenever kube-proxy was down. To leave out the
           Services for one run and keep them stored, use ``--skip-tags kube_nat``.'
       bugfixes:
+        - Change windows - A guard restores the sysctls of its run if kube-proxy or
+          Felix has only restarted. If they stay because that program is new, ``not_restored``
+          says so.
+        - Change windows - A refused job, a mistyped command or a rollback with nothing
+          to do hid an unfinished window.
+        - Change windows - After ``write || rollback``, ``result.json`` said ``complete``
+          and had lost the cause of the failure.
+        - Change windows - The guard of a run with ``takeover`` restores its rules,
+          also if kube-proxy or Felix has restarted. A readiness probe of Felix no
+          longer makes any rollback of such a run leave its rules.
+        - Change windows - The refusal to undo an older run advised ``--limit`` although
+          no other node had that run. It now names the later run, and a way on.
+        - Change windows - The summary of ``remove`` lists the files, the units and
+          the agent that it deletes, and no longer what a write would install.
         - Change windows - a floating IP that returned to a node with an old rule
           for it was not tried, as if its pod were gone. The result now says that
           it still needs its route.
@@ -1598,11 +1622,18 @@ releases:
           moved, the warning is ``pod-moved``.
         - Diagnosis (verify) - with ``node_kube_nat`` set to false, an export without
           Services passes again, with a note.
+        - General - A variable that resembles one of the collection gets no warning
+          and stops nothing if the playbook, one of its roles or one of its templates
+          uses it. Molecule accepts it, too.
         - General - with enforcing SELinux, the guard, the restore at boot and healing
           could not use iptables, ipset or nft. After a reboot, the node had no rules.
+        - Modules - A diff and the counts in ``plan`` no longer have the rules whose
+          only change is Felix's id in their comment. The written rules are the same.
         - Modules - On a node without Felix, a jump to Calico's chains is no longer
           drift in a place with the same effect. A run could move it behind the CNI's
           masquerading, and so end a working NAT address.
+        - Modules - With a stored ``takeover``, healing and the follower also move
+          a misplaced jump while Felix runs.
         - Modules - ``calico_masq`` accepts an empty list of pools on a node that
           has none.
         - Modules - a newer export that gives Calico's modules the same rules is no
@@ -1612,9 +1643,22 @@ releases:
           and leave the rules.
         - Molecule - A floating IP fails if its pod runs on a host that lacks the
           mapping. No node got its rule, and the scenario passed.
+        - Molecule - A floating IP that two entries or Pods of a host give to different
+          pods fails in either order, also on a host without a container. The failure
+          names both, and says what to do.
         - Molecule - The base has kube-proxy's rules where its own variables keep
           kube-proxy. A change that took the Services over showed all of them as new,
           and their expectations as repaired.
+        - Roles (review) - A pinned run is refused if it would leave a sysctl, a file,
+          a unit, a package or the node agent in another state than reviewed. In 0.12.0,
+          a reviewed change of a unit allowed any other change of it, including its
+          removal.
+        - Roles (review) - A plan pins the end state of the host instead of the names
+          of its changes. A pinned run repairs drift that its review did not show,
+          such as ``ip_forward=0`` from an earlier task. In 0.12.0 it was refused,
+          and left the pods cut off.
+        - Roles (review) - A review shows that br_netfilter is loaded if a missing
+          package may bring it.
         - Roles (review) - A sysctl is said to repair an expectation only if it concerns
           forwarding or bridges in that address family, and if the node has stopped
           the packets before.
@@ -1623,15 +1667,32 @@ releases:
           It did so only while such a connection was open.
         - Roles (review) - the reason of an unmet expectation named the last node
           of the path, also for a rule of the first one.
+        - Roles - After a refusal that a play has rescued or ignored, later uses of
+          a role are judged on their own again, as in 0.11.0. A batch that is not
+          confirmed still stops the whole command.
+        - Roles - Registered results have their ``warnings`` again, as in 0.11.0.
         - Roles - a Calico module that has neither input nor rules is left out. It
           failed after the earlier modules had written. A module that lacks its input
           or its pools now stops the role before its first write.
         - Roles - installing packages no longer lets ``needrestart`` restart other
           services.
       minor_changes:
+        - Change windows - A rollback that leaves rules to a running kube-proxy or
+          Felix has the outcome ``rules left``, and is not ``complete``.
+        - Change windows - A run stays undoable while it has rules that its rollback
+          has left to kube-proxy or Felix. A second rollback restores them, with ``takeover``
+          or after that program has stopped. ``commit_guard`` returns the outcome
+          ``rules_left`` for such a run.
+        - Change windows - Each command that writes keeps its result in ``runs/``
+          under its run id. ``result.md`` and ``result.json`` also have each earlier
+          window that is unfinished or can be undone. ``result.json`` has format 4.
+        - Change windows - The result of a write names the nodes that its undo leaves
+          without rules, and what the undo does not take back.
         - Change windows - ``commit_guard`` returns ``reason`` if the node has already
           rolled back because of a broken connection, and the result of the write
           says so.
+        - Change windows - ``commit_guard`` returns ``rules_before``, the modules
+          that had rules before the run.
         - Change windows - before its first guard with a new agent or interpreter,
           a node starts the agent as the timer would, and lets it read the rules.
           If that fails, the node gets no rules, and the error names the cause.
@@ -1658,9 +1719,28 @@ releases:
           node (``without-effect``).
         - Input - if no host manages Services, ``nodenet_max_service_loss_percent``
           applies only if it is set.
+        - Modules - A removal that leaves rules to kube-proxy or Felix warns if the
+          node also has them in another backend or in nftables.
+        - Modules - More misspellings get a warning, such as those of short keys and
+          kinds, of ``ipMode``, of the name of a node, and in one of several EndpointSlices
+          of a Service.
+        - Modules - The options that only the collection sets are now the one option
+          ``internal``. Tasks can still use their old names.
+        - Modules - Values inside entries and objects get Ansible's conversions, so
+          that ``"yes"`` is true and ``"8080"`` is a number.
+        - Modules - ``ansible-doc`` shows less than 600 lines for each module that
+          writes rules, and begins with what a task needs and replaces. The manual
+          has the long explanations, and the fields of the results.
         - Modules - ``calico_masq``, ``floating_ip`` and ``service_loop_block`` warn
           about each entry that is without effect, and name the rule that wins and
           its program. The result ``entry_effects`` has the state of each entry.
+        - Modules - ``floating_ip`` removes a single floating IP by its ``external``
+          address alone.
+        - Molecule - A red ``review.md`` begins with the edit that causes it and with
+          the ways out. Longer traces are folded.
+        - Molecule - The files of ``molecule_init`` pass the production profile of
+          ansible-lint. New scenarios have their settings in ``config/settings.yml``.
+          A ``settings.yml`` beside ``molecule.yml`` still works.
         - Molecule - ``review.md`` begins with a warning if the change sets or loses
           ``node_kube_nat`` with the value false.
         - Roles (persistence) - healing and the follower move a jump to Calico's chains
@@ -1669,6 +1749,11 @@ releases:
           to it, the summary of the role and of ``plan`` begins with that, and names
           ``node_kube_nat``. In ``plan.json``, the entry has the kind ``writer of
           Services``.
+        - Roles (review) - The Markdown of a refused plan names the refused edits
+          before the command that accepts them.
+        - Roles (review) - The refusal of a stale pin says whether the node or the
+          input has changed. It names the Services that differ, those with other endpoints,
+          and the runs that have written on the node since the review.
         - Roles (review) - The summary says once if a new pool changes nothing, because
           the CNI already does the same. A NAT address that starts to work because
           Calico's jump moves has its own line, with the source that servers will
@@ -1677,6 +1762,8 @@ releases:
           floating IP and blocked range that is without effect, also if nothing changes.
           They name the rule that wins, its node and its program. A real run without
           a summary prints the warnings of each node.
+        - Roles (review) - ``plan.json`` has format 13. Plans of older releases pin
+          as before.
         - Roles - the installation of the units makes the same check as a guard, and
           warns if they cannot read the rules. The node agent has the new command
           ``check`` for this.
@@ -1693,10 +1780,16 @@ releases:
       - effects-modules.yml
       - effects-review.yml
       - explain-floating-ips.yml
+      - left-rules.yml
+      - module-pages.yml
+      - molecule-repository.yml
       - nights-audit.yml
       - nights-review.yml
       - nights-runs.yml
+      - own-input.yml
       - own-trials.yml
+      - pinned-end-state.yml
       - selinux.yml
       - tried-guard.yml
+      - window-record.yml
     release_date: '2027-01-04'
