@@ -34,7 +34,7 @@ def run(options: HostStateOptions, _warn: Callable[[str], None]) -> dict[str, An
 
 
 def _saved_sysctl(name: str) -> str:
-    sysctl, _, path = name.partition(" in ")
+    sysctl, _separator, path = name.partition(" in ")
     return saved_value(read_text(path) or "", sysctl) or ABSENT
 
 
