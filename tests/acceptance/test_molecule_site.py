@@ -73,7 +73,9 @@ def molecule(tmp_path):
 
 def failed_expectations(molecule, folder, cause):
     molecule("converge")
-    assert molecule("verify", succeeds=False).count(cause) == 1
+    # The error of the task also begins with the first cause.
+    details = re.findall(r"(?m)^  cause: .*", molecule("verify", succeeds=False))
+    assert sum(cause in line for line in details) == 1
     cases = ElementTree.parse(folder / "molecule/nodenet/nodenet-junit.xml").findall(".//testcase[failure]")
     assert all("cause:" in ElementTree.tostring(case, "unicode") for case in cases)
     return {names for case in cases for names in re.findall(r"(\w+): expect:(\w+)", case.get("name"))}
