@@ -142,7 +142,8 @@ def test_the_write_was_rolled_back(site):
     text = site.type("cat " + quoted("The write was rolled back", "reports/")).ok().stdout
     assert re.search(r"rolled back .*node2 .*It works again", text) and re.search(r"changed .*node1", text)
     assert [site.reply(f"pod{number}", OUTSIDE).client for number in (1, 2)] == ["192.0.2.21", node_address(2)]
-    site.type(re.findall(r"ansible-playbook .*", text)[-1]).ok()
+    next_steps = text.partition("## Next steps")[2].partition("\n## ")[0]
+    site.type(re.findall(r"ansible-playbook .*", next_steps)[-1]).ok()
     assert site.reply("pod1", OUTSIDE).client == node_address(1)
 
     site.exec("client", "iptables", "-F", "INPUT")
