@@ -85,6 +85,11 @@ def prepare(stack, folder, services, nodes):
         host.add_interface("eth0", [f"192.0.2.{10 + number}/24", f"192.0.2.{130 + number}/24",
                                     f"2001:db8::{10 + number}/64"])
         host.ip("route", "add", "default", "via", "192.0.2.1")
+        host.exec("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
+        # Without these pods, the review would report the floating IPs as without effect.
+        for pod in (5, 6):
+            host.add_interface(f"cali{pod}", [])
+            host.ip("route", "add", f"10.244.{number}.{pod}", "dev", f"cali{pod}")
     play = {"hosts": "nodes", "gather_facts": False}
     fleet.write("ping.yml", [{**play, "tasks": [{"ansible.builtin.ping": None}]}])
     fleet.write("site.yml", [{**play, "roles": ["metal.nodenet.node"]}])
