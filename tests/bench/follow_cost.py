@@ -37,6 +37,7 @@ from live.binaries import KUBERNETES
 from live.kube_proxy import NFTABLES, Proxy, start_kube_proxy
 from support.harness.follower import follower, write_options
 from support.harness.node import Node, enter_namespace, node
+from support.harness.waiting import wait_until
 from support.samples.builders import Object
 
 _PODS = "10.128.0.0/9"
@@ -75,7 +76,7 @@ class _LoadedSide:
         assert not result.get("failed"), result["msg"]
         write_options(agent, self._folder / "pki", min_sync_period=1)
         self.pid = self._cleanup.enter_context(follower(agent)).process.pid
-        assert "Seccomp:\t2" in Path(f"/proc/{self.pid}/status").read_text()
+        wait_until(lambda: "Seccomp:\t2" in Path(f"/proc/{self.pid}/status").read_text(), "follow has its filter", 30)
 
     def start_kube_proxy(self) -> None:
         period = {"minSyncPeriod": "1s"}
