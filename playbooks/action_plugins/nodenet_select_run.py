@@ -51,7 +51,7 @@ class ActionModule(Step):
         hosts, read = set(value("ansible_play_hosts_all")), value("ansible_play_hosts")
         left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
         fleet = FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read},
-                               arguments["reading_began"])
+                          arguments["reading_began"])
         for host in read:
             enter(RunsRead(fleet.undoable(host)), host)
         selected, folder = arguments["run"], arguments["dir"]

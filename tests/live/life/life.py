@@ -48,7 +48,7 @@ class Life:
         if not self.steps:
             yield first_step(chance)
         for _number in range(count):
-            last = next(step for step in reversed(self.steps) if step.name != "printed")
+            last = [step for step in self.steps if step.name != "printed"][-1]
             yield next_step(chance, self._world.model, self._windows, last)
 
     def with_printed_commands(self, seed, steps):

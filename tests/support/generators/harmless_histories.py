@@ -50,7 +50,7 @@ class History:
         for name in _STATEFUL:
             self._services[name] = {}
             self._start(name, f"{name}-0")
-        for _ in range(2):
+        for _number in range(2):
             self._add_service()
         #: What has happened since the last revision.
         self.events = []
@@ -99,7 +99,7 @@ class History:
             {}, {"type": "NodePort", "ports": ports},
             {"lb": [f"203.0.113.{at}"], "ports": ports, "externalTrafficPolicy": "Local",
              "healthCheckNodePort": 31000 + at}])
-        for _ in range(self._chance.randint(1, 3)):
+        for _number in range(self._chance.randint(1, 3)):
             self._start(name)
         return f"the Service {name} comes"
 
@@ -153,6 +153,6 @@ def pull_request(seed):
     """Return the base, the change and the events between them, after a part of a history."""
     history = History(seed)
     base = history.revision()
-    for _ in range(seed % 5):
+    for _number in range(seed % 5):
         base = history.next()
     return base, history.next(), history.events

@@ -89,7 +89,7 @@ def test_a_socket_with_the_times_of_an_earlier_carrier_holds_no_lock(tmp_path: P
     state = StateDir(str(tmp_path / "state"))
     with socket.socket(socket.AF_UNIX) as later:
         with locked(state, "run"):
-            [carrier] = lock._held.values()
+            [carrier] = list(lock._held.values())
             times = os.fstat(carrier)
         os.utime(later.fileno(), (times.st_atime, times.st_mtime))
         assert lock.purpose_of(os.getpid(), state.file("lock")) is None

@@ -88,9 +88,9 @@ class Directory:
         result = result_of(self.entries)
         results.save(result, results.own_result(result))
 
-    def begin(self, command, hosts=HOSTS):
+    def begin(self, command, hosts=tuple(HOSTS)):
         self.entries = []
-        self.enter(records.CommandBegun(command, hosts, time=results.time.time(), folder=str(self.folder),
+        self.enter(records.CommandBegun(command, list(hosts), time=results.time.time(), folder=str(self.folder),
                                         is_wanted=True, result_id=self.id_of("0")))
 
     def end(self, failure=""):
@@ -244,7 +244,7 @@ def run_histories(directory, names, depth):
     """Run each of these commands, and all that can follow it. Return the number of histories."""
     files = {path: path.read_bytes() for path in directory.folder.rglob("*.*")}
     count, has_guards = 0, any(node.armed for node in directory.nodes.values())
-    for name, waits in ((name, waits) for name in names for waits in {False, has_guards}):
+    for name, waits in ((name, waits) for name in names for waits in sorted({False, has_guards})):
         for path in directory.folder.rglob("*.*"):
             path.unlink()
         for path, content in files.items():

@@ -67,13 +67,13 @@ def settings(playbook, **values):
     return resolve_settings(play(playbook, values), SimpleNamespace(hosts="all", vars={}))
 
 
-def modules(entries=ENTRIES, **options):
+def modules(entries=None, **options):
     """Return the modules of a node without entries. ``options``: those of some modules."""
     def options_of(module):
         values, prefix = options.get(module, {}), "kube_nat" if module == "kube_nat_chains" else "calico_nat"
         return Options(values, {name: f"{prefix}_{name}" for name in values})
 
-    outlook = {"before": dict.fromkeys(ENTRIES, {}), "after": entries}
+    outlook = {"before": dict.fromkeys(ENTRIES, {}), "after": ENTRIES if entries is None else entries}
     return SimpleNamespace(IS_ROLE=False, options=options_of, outlook=lambda _results: outlook)
 
 

@@ -41,7 +41,8 @@ def roll_back(plugin, monkeypatch, tmp_path):
     monkeypatch.setattr(plugin, "save_running_result", lambda: None)
     monkeypatch.setattr(plugin, "rollback_command", lambda run: f"undo {'the last' if run == run_id else run}")
 
-    def select(hosts=HOSTS, by_id=False):
+    def select(hosts=None, by_id=False):
+        hosts = HOSTS if hosts is None else hosts
         values = {"hostvars": dict.fromkeys(hosts, {"status": status}), "groups": {"all": HOSTS},
                   "ansible_play_hosts_all": hosts, "ansible_play_hosts": hosts, "ansible_limit": hosts != HOSTS}
         action = object.__new__(plugin.ActionModule)

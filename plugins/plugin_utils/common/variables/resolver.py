@@ -110,7 +110,8 @@ def _text(name: str, value: Any) -> str:
 
 def _path(name: str, value: Any) -> str:
     if isinstance(value, str) and not os.path.exists(os.path.expanduser(value)):
-        value = (name == "nodenet_plan" and pasted_value(value)) or _typed_path(name, value)
+        pasted = pasted_value(value) if name == "nodenet_plan" else None
+        value = pasted or _typed_path(name, value)
     if isinstance(value, list) and len(value) == 1 and name in PLAYBOOK_VARIABLES:
         [value] = value
     return plan_file(_text(name, value)) if name == "nodenet_plan" else _text(name, value)

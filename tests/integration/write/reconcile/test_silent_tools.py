@@ -99,7 +99,7 @@ def test_a_large_table_is_read_after_it_is_restored(nft_node: Node, shims: Shims
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_the_guard_of_a_first_write_stays_armed_until_the_rules_are_gone(nft_agent: Agent, shims: Shims,
-                                                                        mode: str) -> None:
+                                                                         mode: str) -> None:
     nft_agent.armed()
     run(nft_agent, **NEW, mode=mode)
     silence(shims)

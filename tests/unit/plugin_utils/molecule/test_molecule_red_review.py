@@ -81,7 +81,7 @@ def test_an_address_never_takes_its_own_connections():
     check = next(check for check in plan.checks.all if check.subject == ADDRESS)
     end = TracedEnd("", "198.19.255.254", PODS[0], 8080, "", f"the floating IP {ADDRESS}")
     containers = SimpleNamespace(ask=lambda _node, _command, hops: [[end]] * len(hops))
-    (cause,) = find_causes(plan, containers, [check]).values()
+    [cause] = list(find_causes(plan, containers, [check]).values())
     assert f"to {PODS[0]} instead of {PODS[1]}" in cause.text and "playbook" in cause.text
 
 
