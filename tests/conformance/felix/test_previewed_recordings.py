@@ -64,6 +64,10 @@ def recorded_lines(recording):
                               if line.startswith("add "))])
 
 
+def without_ids(lines):
+    return Counter(re.sub(r"cali:[\w-]{16}", "", line) for line in lines.elements())
+
+
 @pytest.mark.parametrize(("old", "new"), _pairs([param.values[0] for param in iptables._recordings()]))
 @pytest.mark.sampled(every=64)
 def test_in_iptables(old, new, tmp_path):
@@ -73,9 +77,13 @@ def test_in_iptables(old, new, tmp_path):
                                    with_items(new.arguments(tmp_path)))
     owned = re.compile(rf"add |-A ({'|'.join(iptables.CHAINS - {iptables.KEPT_CHAIN})}) ").match
     predicted = recorded_lines(old) - removed + Counter({line: count for line, count in added.items() if owned(line)})
+    # A diff leaves out a rule whose only change is its id.
+    kept = without_ids(recorded_lines(old)) & without_ids(recorded_lines(new))
+    surplus, missing = predicted - recorded_lines(new), recorded_lines(new) - predicted
+    renumbered = without_ids(surplus) & without_ids(missing) & kept
     # The set of all hosts is owned only while masquerading uses it.
-    assert not [line for line in predicted - recorded_lines(new) if "all-hosts-net" not in line]
-    assert not recorded_lines(new) - predicted
+    assert not [line for line in without_ids(surplus) - renumbered if "all-hosts-net" not in line]
+    assert not without_ids(missing) - renumbered
 
 
 @pytest.mark.slow
