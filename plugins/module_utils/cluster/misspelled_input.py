@@ -40,11 +40,11 @@ _addresses = re.compile(r"(\d+(?:\.\d+){3}|[0-9a-f]{0,4}(?::[0-9a-f]{0,4}){2,7})
 class _Edits(NamedTuple):
     """What the plans of a run take away and add."""
 
-    #: Lines, and addresses that no new line has. An address also shows the loss of a rule that both plans rewrite.
+    #: Lines, and the addresses that leave a chain or set. These also show the loss of a rule that both plans rewrite.
     removed: Counter[str]
     added: Counter[str]
-    #: Those addresses, without their ports.
-    vanished: set[str]
+    #: The addresses, with their ports, that no new line has in any place.
+    vanished: set[tuple[str, str]]
 
 
 def misspelling_check(params: ModuleOptions, objects: Sequence[Any] | None, context: RunContext,
@@ -93,7 +93,7 @@ class _SpellingJudge:
         if written is None or not written.removed:
             return
         for correction in self.corrections:
-            for (invalid, text), address in product(correction.addresses.items(), sorted(written.vanished)):
+            for (invalid, text), (address, _port) in product(correction.addresses.items(), sorted(written.vanished)):
                 if differ_by_one(invalid.lower(), address):
                     raise _refusal([text], f"would remove the rules for {address}")
         if corrections := [correction for correction in self.corrections if correction.texts]:
@@ -114,7 +114,10 @@ class _SpellingJudge:
             meant = self._edits(corrections) or written
         except (NetfilterError, ValueError) as error:
             return f"may be why this run removes rules. With the correction, the input is invalid: {error}"
-        if lost := written.removed - meant.removed:
+        lost = written.removed - meant.removed
+        # Beside an intended removal, the correction may only give the endpoints of that Service to another one.
+        lost.update(() if meant.vanished else map(_rules_for, sorted(written.vanished)))
+        if lost:
             example = next((line for line in lost if _addresses(line)), next(iter(lost)))
             return f"would remove or redirect rules of this node, such as: {one_line(example)}"
         if changes_dataplane and meant.added - written.added:
@@ -148,17 +151,26 @@ class _SpellingJudge:
 def _edits_of(plans: Sequence[DataplanePlan]) -> _Edits:
     removed: Counter[str] = Counter()
     added: Counter[str] = Counter()
-    for section in (section for plan in plans for entry in plan.diff() for section in entry.sections):
-        before, after = Counter(section.before), Counter(section.after)
-        removed.update(before - after)
-        added.update(after - before)
-    vanished = _addresses_in(removed) - _addresses_in(added)
-    removed.update(f"those for {address}{port and ' port '}{port}" for address, port in sorted(vanished))
-    return _Edits(removed, added, {address for address, _port in vanished})
+    leaving: set[tuple[str, str, tuple[str, str]]] = set()
+    coming: set[tuple[str, str, tuple[str, str]]] = set()
+    for entry in (entry for plan in plans for entry in plan.diff()):
+        for section in entry.sections:
+            before, after = Counter(section.before), Counter(section.after)
+            for lines, total, placed in ((before - after, removed, leaving), (after - before, added, coming)):
+                total.update(lines)
+                placed.update((entry.header, _place(line), pair) for line in lines for pair in _addresses(line))
+    removed.update(f"{_rules_for(pair)} in {header}, {place}" for header, place, pair in sorted(leaving - coming))
+    return _Edits(removed, added, {pair for *_where, pair in leaving} - {pair for *_where, pair in coming})
 
 
-def _addresses_in(lines: Counter[str]) -> set[tuple[str, str]]:
-    return {pair for line in lines for pair in _addresses(line)}
+def _place(line: str) -> str:
+    """Return the chain or set of a line, which begins like ``-A KUBE-SERVICES`` or ``map service-ips:``."""
+    return "".join(line.split()[1:2]).removesuffix(":")
+
+
+def _rules_for(pair: tuple[str, str]) -> str:
+    address, port = pair
+    return f"those for {address}{port and ' port '}{port}"
 
 
 def _refusal(texts: Sequence[str], effect: str) -> NetfilterError:

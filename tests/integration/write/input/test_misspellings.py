@@ -181,6 +181,19 @@ def test_a_misspelling_that_loses_nothing_stays_a_warning_beside_a_removal(run, 
     assert result["changed"] and any("Did you mean spec.ports?" in warning for warning in result["warnings"])
 
 
+@DATAPLANES
+def test_a_slice_that_outlives_its_service_stops_only_a_run_that_keeps_the_address(run, dataplane):
+    def write(*services):
+        return run(kube_nat_chains, {"services": list(services), "endpoint_slices": [endpoints("db", "10.244.1.6")]},
+                   dataplane)
+
+    succeeded(write(service("db", "10.96.0.23"), service("old", "10.96.0.24")))
+    for others in ([service("old", "10.96.0.24")], []):
+        renamed = write(service("dbase", "10.96.0.23"), *others)
+        assert renamed["failed"] and "Did you mean dbase?" in renamed["msg"]
+    assert succeeded(write(service("other", "10.96.0.25")))["changed"]
+
+
 def test_a_change_of_the_dataplane_or_of_all_rules_hides_no_loss(run):
     succeeded(run(kube_nat_chains, SERVICES))
     assert "nodeport" in run(kube_nat_chains, replaced(SERVICES, "nodePort", "nodeport"), "nftables")["msg"]
