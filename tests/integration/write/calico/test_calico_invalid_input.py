@@ -48,7 +48,8 @@ MASQUERADE: list[Case] = [(calico_masq, {"pools": [POOL], **arguments}, words) f
     ({"pools": [{"cidr": "10.0.0.0/33"}]}, ["pools[0]", "10.0.0.0/33"]),
     ({"pools": [{"cidr": "10.0.0.0/8", "nat": True}]}, ["pools[0]", "nat"]),
     ({"pools": [{**POOL, "apiVersion": "example.net/v1"}]}, ["IPPool a", "apiVersion", "example.net/v1"]),
-    ({"pools": [{**POOL, "spec": {"cidr": "10.0.0.0/8", "natOutgoing": "yes"}}]}, ["IPPool a", "natOutgoing", "yes"]),
+    ({"pools": [{**POOL, "spec": {"cidr": "10.0.0.0/8", "natOutgoing": "maybe"}}]},
+     ["IPPool a", "natOutgoing", "maybe"]),
     ({"pools": [{**POOL, "spec": {}}]}, ["IPPool a", "spec.cidr"]),
     ({"pools": [{"cidr": "10.0.0.0/8", "masquerade": True}, {"cidr": "10.0.0.0/8"}]}, ["pools[1]", "pools[0]"]),
 )]
