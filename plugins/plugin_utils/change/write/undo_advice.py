@@ -76,7 +76,7 @@ def rollback_advice(result: CommandResult) -> Iterator[str]:
         for undo in undo_commands(result, run_id, hosts):
             yield f"To restore them beside it: {with_takeover(undo)}"
     if stripped := [host for host, run in undone.items() if run.had_no_rules and not run.has_rules_left]:
-        yield (f"{compact_hosts(stripped)} had no rules before the run, and has none now. If it needs them, restore "
+        yield (f"{compact_hosts(stripped)} had no rules before the run, so none remain. To get rules there, restore "
                "the old variables, then review and write them.")
 
 

@@ -111,7 +111,7 @@ def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
     assert result["complete"] and result["undone"] == write["run_ids"]
     assert site.fleet.read(f"reports/runs/result-{write['run_ids'][0]}.json")["hosts"] == write["hosts"]
     undone = run_printed(site, write["undo"][0]["command"]).ok()
-    assert "node2 had no rules before the run, and has none now" in undone.flat and "may be gone" not in undone.flat
+    assert "node2 had no rules before the run, so none remain" in undone.flat and "may be gone" not in undone.flat
     assert "KUBE-SVC" not in site.hosts["node2"].save("ipv4")
 
 
