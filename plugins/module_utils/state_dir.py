@@ -24,6 +24,7 @@ from .stored.formats import (
     GUARD_RECORD,
     LAST_APPLIED,
     LATER_CHANGES,
+    LEFT_RULES,
     OLD_SETTINGS,
     OWN_TRIALS,
     ROLLBACK_SNAPSHOT,
@@ -57,7 +58,7 @@ _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, P
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
                     "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
-                    "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS}
+                    "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS, "left.json": LEFT_RULES}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

@@ -19,7 +19,12 @@ from unittest import mock
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, old_settings, own_trials
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import (
+    guard,
+    left_rules,
+    old_settings,
+    own_trials,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
@@ -93,7 +98,7 @@ FILES = {
     "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
     "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
-    "guard/trials.json": formats.OWN_TRIALS,
+    "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
     "result.json": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
@@ -182,6 +187,9 @@ def current_formats(folder):
     found[formats.PLAN.name].add(f"kinds of items: {', '.join(ItemKind)}")
     found[formats.PLAN_VALUE.name].update(keys(content_of(value)))
     found[formats.OLD_SETTINGS.name].update(keys(saved_settings(StateDir(str(folder / "settings")))))
+    left = StateDir(str(folder / "left"))
+    left_rules.note_left(left, "run", 1.5, ["kube_nat_chains"], guard.SNAPSHOT)
+    found[formats.LEFT_RULES.name].update(keys(json.loads(Path(left.file(*left_rules.LEFT)).read_text())))
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})

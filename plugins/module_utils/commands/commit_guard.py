@@ -159,7 +159,7 @@ def _roll_back_run(options: GuardOptions, current: ArmedGuard | None, warn: Warn
     state_dir = options.directory
     plan = _plan(options, current, warn, messages.append)
     restored = plan.describe()
-    concerns_left_rules = plan.left_modules or left_rules.read_stored(state_dir)
+    concerns_left_rules = plan.left_modules or state_dir.exists(*left_rules.LEFT)
     if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir) or concerns_left_rules):
         _carry_out(options, current, bool(restored), messages)
         if guard.is_unfinished(state_dir):

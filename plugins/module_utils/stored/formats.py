@@ -71,6 +71,8 @@ LATER_CHANGES = Format("later changes")
 RUN_WRITES = Format("writes of runs")
 #: And for this one.
 OWN_TRIALS = Format("trials of a guard")
+#: And for this one.
+LEFT_RULES = Format("left rules")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 #: In the cache. The agent does not read it.

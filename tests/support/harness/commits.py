@@ -46,8 +46,7 @@ def cached_collections(commit: str) -> Path:
 
 def run_release(commit: str, folder: Path, *arguments: str) -> PlaybookRun:
     """Run ``ansible-playbook`` with the collection of a commit, and with ``folder/inventory.yml``."""
-    if subprocess.call(["git", "-C", _TOP, "cat-file", "-e", commit], stderr=subprocess.DEVNULL):
-        pytest.skip(f"this clone lacks the commit {commit}")
+    _require(commit)
     # run_ansible would keep one server for each release until the last test.
     done = subprocess.run(
         [sys.executable, "-m", "ansible", "playbook", "-i", "inventory.yml", *arguments], cwd=folder,
@@ -55,3 +54,18 @@ def run_release(commit: str, folder: Path, *arguments: str) -> PlaybookRun:
              "ANSIBLE_COLLECTIONS_PATH": f"{cached_collections(commit)}:{sys.prefix}/collections"},
         stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
+
+
+def agent_of(commit: str) -> bytes:
+    """Return the archive of the node agent of a commit."""
+    _require(commit)
+    program = ("import sys; sys.path.insert(0, sys.argv[1]); "
+               "from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive; "
+               "assert agent_archive.__file__.startswith(sys.argv[1]); "
+               "sys.stdout.buffer.write(agent_archive.agent_archive()[0])")
+    return subprocess.check_output([sys.executable, "-I", "-c", program, cached_collections(commit)])
+
+
+def _require(commit: str) -> None:
+    if subprocess.call(["git", "-C", _TOP, "cat-file", "-e", commit], stderr=subprocess.DEVNULL):
+        pytest.skip(f"this clone lacks the commit {commit}")

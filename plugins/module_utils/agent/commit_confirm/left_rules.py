@@ -42,11 +42,12 @@ def snapshot_path(run_id: str, since: float) -> tuple[str, str]:
 
 
 def read_stored(state_dir: StateDir) -> LeftModules:
-    """Return what the rollbacks have noted. A damaged file counts as none: it must not stop another rollback."""
-    with suppress(StateError, KeyError, TypeError, ValueError):
+    """Return what the rollbacks have noted. Raises ``StateError`` if the file is damaged."""
+    try:
         return {(str(run["run_id"]), float(run["since"])): [name for name in MODULE_ORDER if name in run["modules"]]
                 for run in (state_dir.read_json(*LEFT) or {"runs": []})["runs"]}
-    return {}
+    except (KeyError, TypeError, ValueError) as error:
+        raise StateError(f"{state_dir.file(*LEFT)} is damaged: {error!r}") from None
 
 
 def read(state_dir: StateDir, runs: Sequence[Run]) -> LeftModules:

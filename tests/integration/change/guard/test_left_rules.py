@@ -5,11 +5,14 @@
 
 from __future__ import annotations
 
+import subprocess
+
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import history
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, kube_nat_chains
 from support.drivers.calico import FLOATING, MASQ, everything
 from support.fakes.programs import running
+from support.harness.commits import PREVIOUS_RELEASE, agent_of
 from support.samples.builders import endpoint_slice
 from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
 
@@ -184,3 +187,48 @@ def test_a_finished_rollback_stays_finished_beside_a_new_program(nft_agent, tmp_
     with running("kube-proxy", nft_agent.node, tmp_path):
         nft_agent.guard("rolled_back")
     assert outcomes(nft_agent)["run-1"][0] == "rolled_back"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("content", ["", '{"version": 1, "runs": [{"run_id": "run-1"}]}'])
+def test_a_damaged_record_is_an_error_and_the_snapshot_stays(nft_agent, tmp_path, content):
+    agent, record = nft_agent, nft_agent.folder / "guard/left.json"
+    run(agent, **OLD, guard=None)
+    leave(agent, tmp_path, "run-1", NEW)
+    whole = record.read_text()
+    record.write_text(content)
+    for result in (agent.guard("gathered"), agent.guard("rolled_back", "run-1", undo_confirmed=True),
+                   agent.guard("armed", "run-2")):
+        assert result.get("failed") and f"{record} is damaged" in result["msg"]
+    record.write_text(whole)
+    undo(agent)
+    assert has_rules(agent, OLD)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_confirmed", [True, False])
+def test_a_damaged_record_does_not_stop_the_rollback_of_another_run(nft_agent, tmp_path, is_confirmed):
+    agent = nft_agent
+    leave(agent, tmp_path, "run-1", NEW)
+    before = everything(agent.node)
+    write(agent, "run-2", MASQ, calico_masq, is_confirmed)
+    (agent.folder / "guard/left.json").write_text("")
+    assert undo(agent, "run-2")["changed"]
+    assert everything(agent.node) == before
+
+
+@pytest.mark.slow
+def test_the_agent_of_the_last_release_heals_and_rolls_back_beside_the_record(nft_agent, tmp_path):
+    agent = nft_agent
+    run(agent, **OLD, guard=None)
+    leave(agent, tmp_path, "run-1", NEW)
+    before = everything(agent.node)
+    write(agent, "run-2", MASQ, calico_masq, is_confirmed=False)
+    current = agent.sent.read_bytes()
+    agent.sent.write_bytes(agent_of(PREVIOUS_RELEASE))
+    subprocess.run(agent.command("roll-back", "--run", "run-2"), check=True, timeout=60)
+    assert everything(agent.node) == before
+    subprocess.run(agent.command("restore"), check=True, timeout=60)
+    agent.sent.write_bytes(current)
+    assert has_rules(agent, OLD)
+    assert outcomes(agent) == {"run-1": ("rules_left", True), "run-2": ("rolled_back", False)}
