@@ -103,7 +103,8 @@ def _findings(entries: Sequence[EntryEffect], stopped: Sequence[EntryEffect]) ->
         yield FLOATING_IP_UNREACHABLE.finding(f"no client reaches the floating IP: {reason}", alike)
     others = [effect for effect in entries if effect not in stopped]
     yield from (as_finding(warning, "") for warning in effect_warnings(others))
-    for reason, alike in _by_reason([effect for effect in others if effect.state == EffectState.UNKNOWN]).items():
+    unknown = [effect for effect in others if effect.state == EffectState.UNKNOWN and not effect.is_unused]
+    for reason, alike in _by_reason(unknown).items():
         yield NOT_DIAGNOSED.finding(f"the effect of these entries is unknown ({reason})", alike)
 
 

@@ -13,7 +13,7 @@ from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, table_name
 from ..netfilter.sockets import Listener
-from ..reconcile.family_rules import ASSUMED_LINK, FamilyRules
+from ..reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS, FamilyRules
 from ..trace.compare.surroundings import PodPlace
 from ..trace.evaluate.address_sets import SetConnector, divided
 from ..trace.evaluate.connection import Exchange, sender
@@ -44,8 +44,6 @@ from .results import Arrival, BothSides, Fate, Handover, Target, Way
 
 #: No further trace begins after so many seconds.
 TIME_LIMIT = 60
-#: Felix knows no assumed link, and drops its packets in these chains.
-_DISPATCH_CHAINS = "-wl-dispatch"
 #: No pod of a node is behind its links of these kinds.
 _TUNNELS = (*OVERLAYS, "tun", "ppp")
 #: Up to so many receivers that a node treats alike are all followed to their nodes.
@@ -224,7 +222,7 @@ class FamilyTracer:
         if self.rules.gaps and exchange.works:
             return Way(Fate.UNKNOWN, self.rules.gaps[0])
         is_assumed = interface_names(ASSUMED_LINK) in (packets.in_interface, packets.out_interface)
-        if is_assumed and not exchange.works and _DISPATCH_CHAINS in exchange.deciding_step.chain:
+        if is_assumed and not exchange.works and DISPATCH_CHAINS in exchange.deciding_step.chain:
             return Way(Fate.UNKNOWN, "the node has no such pod, so Felix has no rules for it")
         return fate_of(exchange, self._reasons[side])
 

@@ -24,6 +24,8 @@ from .all_rules import read_all_rules
 
 #: The link of a pod that the node does not have yet.
 ASSUMED_LINK = "caliassumed"
+#: Felix knows no assumed link, and drops its packets in the chains that have this in their names.
+DISPATCH_CHAINS = "-wl-dispatch"
 _LINK_LOCAL = union(map(network_ranges, ("fe80::/10", "169.254.0.0/16")))
 
 

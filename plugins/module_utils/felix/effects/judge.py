@@ -14,6 +14,7 @@ from typing import NamedTuple
 from ...messages import one_line
 from ...netfilter.errors import NetfilterError
 from ...node_state.state import NodeState
+from ...reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.connection import with_doubt
 from ...trace.evaluate.rule_set import RuleSet
@@ -112,9 +113,19 @@ def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side
         return effect._replace(reason=doubt)
     if hits or (not ways and traced.links.to_hosts and not _asks_for_source(effect, side.entries)):
         return effect._replace(state=EffectState.IN_EFFECT)
-    if stopped := next((way for way in ways if not way.exchange.works), None):
-        return effect._replace(reason=f"the packets of its pods are {reasons.of_stop(stopped.exchange, side.entries)}")
+    if stopped := [way for way in ways if not way.exchange.works]:
+        return _of_stopped_pods(effect, stopped, side.entries)
     return effect._replace(reason=_NO_LINKS)
+
+
+def _of_stopped_pods(effect: EntryEffect, ways: Sequence[GradedWay], entries: CalicoEntries) -> EntryEffect:
+    of_pods = [way for way in ways
+               if way.connection.link != ASSUMED_LINK or DISPATCH_CHAINS not in way.exchange.deciding_step.chain]
+    if not of_pods:
+        return effect._replace(reason="the node has no pod in it, so Felix has no rules for one", is_unused=True)
+    faults = [way for way in of_pods if not is_of_policy(way.exchange.deciding_step)]
+    stop = reasons.of_stop((faults or of_pods)[0].exchange, entries)
+    return effect._replace(reason=f"the packets of its pods are {stop}", is_unused=not faults)
 
 
 def _asks_for_source(effect: EntryEffect, entries: CalicoEntries) -> bool:

@@ -56,6 +56,8 @@ class EntryEffect(NamedTuple):
     is_gained: bool = False
     #: The program that already does what a pool asks for, so that the pool changes nothing; usually empty.
     done_by: str = ""
+    #: Whether it is unknown only because no pod uses it: the node has none, or their network policies keep them in.
+    is_unused: bool = False
 
     @property
     def title(self) -> str:

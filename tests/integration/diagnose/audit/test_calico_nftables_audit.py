@@ -48,6 +48,8 @@ def recorded(nft_node, tmp_path):
     nft_node.exec(nft_of_image(), "-f", "-", text=re.search(r"(?ms)^table ip calico \{$.*?^\}\n", listing)[0])
     # With nftablesMode: Auto, Felix looks for a chain in this table.
     nft_node.exec("nft", "add table ip kube-proxy; add chain ip kube-proxy services")
+    # Felix switches it on when it starts.
+    nft_node.exec("sysctl", "-qw", "net.ipv4.ip_forward=1")
     with running("calico-felix", nft_node, tmp_path):
         # This namespace has no pods and no tunnel, so the cluster must have no endpoints.
         yield [item for item in assemble("healthy-nftables", tmp_path / "files") if item["kind"] != "EndpointSlice"]
@@ -64,6 +66,12 @@ def test_a_live_node_and_its_collected_state_agree(nft_node, recorded):
     assert codes(ask(nft_node, request)) == collected_codes() == set()
     nft_node.exec("nft", "flush chain ip calico nat-cali-nat-outgoing")
     assert codes(ask(nft_node, request)) == collected_codes() >= {"not-masqueraded"}
+
+
+def test_a_pool_stays_unknown_if_not_only_its_pod_is_missing(nft_node, recorded):
+    nft_node.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
+    [finding] = findings_in(ask(nft_node, request_for(recorded, CALICO_MODULES, node_name="node1")))
+    assert finding["code"] == "not-diagnosed" and "ip_forward is 0" in finding["evidence"]
 
 
 def test_a_flushed_ruleset_beside_felix_differs(nft_node, recorded):

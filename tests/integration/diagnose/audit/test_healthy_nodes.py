@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import itertools
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -137,19 +138,27 @@ def test_node_local_dns(proxy, tmp_path):
 def calico_pods(recording):
     """Return the pods that Felix has rules for, on interfaces with the names that Calico gives them."""
     rules, pods = recording.with_suffix(".v4.rules").read_text(), []
-    for item in json.loads((recording.parent / "cluster.json").read_text())["items"]:
+    cluster = "cluster2.json" if recording.stem == "3.33.2" else "cluster.json"
+    for item in json.loads((recording.parent / cluster).read_text())["items"]:
         name = item["metadata"]["name"]
         link = "cali" + hashlib.sha1(f"default.{name}".encode()).hexdigest()[:11]
         if item["kind"] == "Pod" and link in rules:
-            pods.append(Peer(name, link, (item["status"]["podIPs"][0]["ip"], f"fd00:10:244:1::{len(pods) + 5}")))
+            addresses = [*(one["ip"] for one in item["status"]["podIPs"]), f"fd00:10:244:1::{len(pods) + 5}"]
+            pods.append(Peer(name, link, tuple(addresses[:2])))
     assert len(pods) == rules.count(":cali-tw-")
     return pods
 
 
+def reaches(wired, address, seconds):
+    return wired.servers.connect(wired.hosts[OUTSIDE], "tcp", ("", 0), (address, 8080), seconds)
+
+
+@pytest.mark.sampled(every=8)
 @pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_recording_of_felix(recording, tmp_path):
     # In this case, Felix uses the bit that kube-proxy has by default.
     options = {"masquerade_bit": 20} if recording.parent.name == "c21-other-marks" else {}
+    floating_ips = re.findall(r"-A cali-fip-dnat -d (\S+)/32", recording.with_suffix(".v4.rules").read_text())
     with wired_node("nft", calico_pods(recording)) as wired:
         # "create" must come before "add".
         wired.node.exec("ipset", "restore", text="".join(sorted(recording.read_text().splitlines(True), reverse=True)))
@@ -159,8 +168,11 @@ def test_recording_of_felix(recording, tmp_path):
         wired.write_proxy_rules(tmp_path, items, **options)
         if wired.pods:
             # The recorded clusters have no Namespace, so its profile drops everything, as a NetworkPolicy can.
-            assert alarms(wired, items, **options) == []
+            stopped = {one.partition(":")[0] for one in alarms(wired, items, **options)}
+            assert stopped == ({"broken floating-ip-unreachable"} if floating_ips else set())
+            assert not any(reaches(wired, address, SHORT) for address in floating_ips)
             for family, chain in itertools.product(("ipv4", "ipv6"), ("cali-pri-kns.default", "cali-pro-kns.default")):
                 wired.node.load(family, f"*filter\n:{chain} - [0:0]\n-A {chain} -j MARK --or-mark 0x10000\nCOMMIT\n")
         assert_services_work(wired)
+        assert all(reaches(wired, address, LONG) for address in floating_ips)
         assert alarms(wired, items, **options) == []
