@@ -40,6 +40,12 @@ def export(pods=("10.244.2.5",), **spec):
         endpoint_slice(*(endpoint(pod, node="node2") for pod in pods), service_name="web")]}
 
 
+def from_api(objects):
+    """Mark objects as those of an API server. In hand-written ones, a misspelling is refused before any trace."""
+    return {**objects, "items": [{**item, "metadata": {**item["metadata"], "resourceVersion": "1"}}
+                                 for item in objects["items"]]}
+
+
 class Pair:
     """Two nodes with rules. node2 has the pod of the Service and a floating IP, and node1 a second uplink."""
 
@@ -119,7 +125,8 @@ def test_each_node_and_address_of_a_path_counts(pair, entry, run, state, text):
     (WEB, {"objects": export(pods=[])}, "unmet", "no ready endpoints"),
     (WEB, {"objects": export(pods=["10.244.2.6"])}, "broken", "no pod at 10.244.2.6"),
     (WEB, {"objects": export(pods=["10.244.2.5", "10.244.2.6"])}, "unmet", "1 expectation: 1 not met 2 nodes"),
-    (WEB, {"objects": export(ports=[{**PORTS[0], "name": "www"}])}, "broken", "no EndpointSlice with this port"),
+    (WEB, {"objects": from_api(export(ports=[{**PORTS[0], "name": "www"}]))}, "broken",
+     "no EndpointSlice with this port"),
     (WEB, {"objects": {**export(), "items": [*export()["items"][:-1], endpoint_slice(service_name="other")]},
            "hosts": ["node1"]}, "broken", "no EndpointSlice"),
     ({"from": "node1", "to": "default/web"},

@@ -80,12 +80,13 @@ class Edge:
             *result["findings"], *(finding.to_json() for finding in across.get(name, ())))]
             for name, result in results.items()}
 
-    def assert_audit(self, code="", words="", severity="broken"):
-        """Check that node1 has this finding, and that there is no other alarm."""
+    def assert_audit(self, code="", words="", severity="broken", warnings=()):
+        """Check that node1 has this finding and these warnings, and that there is no other alarm."""
         findings = self.findings()
         alarms = {(name, *finding[:2]) for name, of_node in findings.items() for finding in of_node
                   if finding[0] != "note" or "could not be" in finding[2]}
-        assert alarms == ({("node1", severity, code)} if code and severity != "note" else set()), findings
+        expected = {("node1", severity, code)} if code and severity != "note" else set()
+        assert alarms == expected | {("node1", "warning", warning) for warning in warnings}, findings
         assert not code or any(finding[:2] == (severity, code) and words in finding[2]
                                for finding in findings["node1"]), findings
 
@@ -120,18 +121,18 @@ def test_a_node_that_does_not_masquerade_like_the_others(build, rules, chain):
     assert "unlike on node2" in str(edge.assert_answer(POD, OUTSIDE, "unknown", "masquerade-missing").findings)
 
 
-@pytest.mark.parametrize(("fault", "words"), [
-    ("ipset flush cali40masq-ipam-pools", "The set cali40masq-ipam-pools lacks"),
-    ("iptables -t nat -D POSTROUTING -j cali-nat-outgoing", "cali-nat-outgoing"),
-    ("iptables -t nat -I POSTROUTING 2 -o eth0 -j ACCEPT", "`-o eth0 -j ACCEPT`")])
-def test_a_pool_with_nat_outgoing_that_is_not_masqueraded(build, fault, words):
+@pytest.mark.parametrize(("fault", "words", "warnings"), [
+    ("ipset flush cali40masq-ipam-pools", "The set cali40masq-ipam-pools lacks", []),
+    ("iptables -t nat -D POSTROUTING -j cali-nat-outgoing", "cali-nat-outgoing", ["without-effect"]),
+    ("iptables -t nat -I POSTROUTING 2 -o eth0 -j ACCEPT", "`-o eth0 -j ACCEPT`", ["without-effect"])])
+def test_a_pool_with_nat_outgoing_that_is_not_masqueraded(build, fault, words, warnings):
     edge = build(CALICO)
     edge.items[0]["spec"]["natOutgoing"] = True
     edge.on_all(CALICO_NAT)
     edge.reaches("client1", GATEWAY, 8080)
     edge.run("node1", f"conntrack -F; {fault}")
     edge.reaches("client1", GATEWAY, 8080, False)
-    edge.assert_audit("masquerade-missing", words)
+    edge.assert_audit("masquerade-missing", words, warnings=warnings)
     edge.assert_answer(POD, OUTSIDE, "no", "masquerade-missing")
 
 

@@ -193,7 +193,10 @@ def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, mo
 
 @pytest.mark.slow
 def test_a_certain_cause_is_not_also_noted_as_uncertain(site):
-    site.run("ip link add cni0 up type bridge; ip addr add 10.244.0.1/24 dev cni0; sysctl net.ipv4.ip_forward=0")
+    site.run("ip link add cni0 up type bridge; ip addr add 10.244.0.1/24 dev cni0; sysctl net.ipv4.ip_forward=0;"
+             f"ip link add veth5 master cni0 up type veth peer name eth5 netns {site.pod.name};"
+             "ip link set veth5 type bridge_slave hairpin on")
+    site.pod.exec("sh", "-ec", "ip addr add 10.244.0.5/24 dev eth5; ip link set eth5 up")
     site.apply([*objects(), service("near", clusterIP="10.96.0.9"),
                 endpoint_slice(endpoint("10.244.0.5", node="node-1"), name="near", service_name="near")])
     assert list(site.findings()) == ["forwarding-off"]
