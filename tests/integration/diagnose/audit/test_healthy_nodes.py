@@ -153,7 +153,7 @@ def reaches(wired, address, seconds):
     return wired.servers.connect(wired.hosts[OUTSIDE], "tcp", ("", 0), (address, 8080), seconds)
 
 
-@pytest.mark.sampled(every=8)
+@pytest.mark.ci
 @pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_recording_of_felix(recording, tmp_path):
     # In this case, Felix uses the bit that kube-proxy has by default.
