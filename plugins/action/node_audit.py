@@ -37,10 +37,9 @@ from ..module_utils.diagnosis.summary import NODE
 from ..module_utils.finding import FAILED, Finding, worst_verdict
 from ..module_utils.messages import printable, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
-from ..module_utils.option_table import given_options
 from ..module_utils.reconcile.result import SUMMARY, RunResult
 from ..modules.node_audit import DOCUMENTATION
-from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.arguments import documented_arguments, given_options
 from ..plugin_utils.common.bundles.saves import find_node
 from ..plugin_utils.common.bundles.states import saved_state
 from ..plugin_utils.common.cluster.file import load_items, no_garbage_collection

@@ -14,7 +14,7 @@ from typing import Any
 
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.commands.run_module import validated_run
-from ...module_utils.option_table import given_options
+from ..common.arguments import given_options
 from ..common.variables.settings import KUBE_PROXY
 from .export import Export
 from .isolation import CONTAINER_FILES

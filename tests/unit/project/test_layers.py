@@ -34,7 +34,6 @@ _LAYERS = (
     ("netfilter",),
     ("kept_code",),
     ("option_table",),
-    ("typed_text",),
     ("blanks", "code_archive", "finding", "messages", "memo", "files", "text_enum"),
 )
 #: The only import that points up: the table of Felix's options names the fields that snapshots keep.

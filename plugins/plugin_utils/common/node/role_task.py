@@ -14,9 +14,9 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
-from ....module_utils.option_table import given_options
 from ....module_utils.system.end_state import END_STATE
 from ....module_utils.system.system_change import SYSTEM_CHANGES
+from ..arguments import given_options
 from ..host_notes import HostNotes
 from ..report.host_ranges import compact_hosts
 from ..variables.option_variables import replacing_options

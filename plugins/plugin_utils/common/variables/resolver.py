@@ -19,9 +19,9 @@ from ansible.module_utils.common.validation import check_type_dict, check_type_i
 
 from ....module_utils.blanks import is_blank
 from ....module_utils.messages import short_repr
-from ....module_utils.typed_text import typed_list, unquoted
 from ..arguments import given_arguments
 from ..plan_value import pasted_value, plan_file
+from ..typed_text import typed_list, unquoted
 from .settings import Variables, as_switch
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES
 
@@ -109,17 +109,14 @@ def _text(name: str, value: Any) -> str:
 
 
 def _path(name: str, value: Any) -> str:
-    if isinstance(value, str) and not os.path.exists(os.path.expanduser(value)):
-        pasted = pasted_value(value) if name == "nodenet_plan" else None
-        value = pasted or _typed_path(name, value)
+    if isinstance(value, str):
+        pasted = pasted_value(value) if name == "nodenet_plan" else ""
+        value = pasted or unquoted(value)
+        if value.startswith("[") and value.endswith("]"):
+            value = typed_list(name, value)
     if isinstance(value, list) and len(value) == 1 and name in PLAYBOOK_VARIABLES:
         [value] = value
     return plan_file(_text(name, value)) if name == "nodenet_plan" else _text(name, value)
-
-
-def _typed_path(name: str, text: str) -> Any:
-    path = unquoted(text)
-    return typed_list(name, path) if path.startswith("[") and path.endswith("]") else path
 
 
 def _paths(name: str, value: Any) -> list[str]:
@@ -127,6 +124,7 @@ def _paths(name: str, value: Any) -> list[str]:
     if is_blank(value):
         raise ValueError(f"{name} is an empty string. Give it a path, or remove it")
     if isinstance(value, str):
+        # The name of a file can have a comma.
         value = [value] if os.path.exists(os.path.expanduser(value)) else value.split(",")
     if not isinstance(value, list) or not all(isinstance(path, str) and not is_blank(path) for path in value):
         # The value can be a manifest with secrets.

@@ -29,12 +29,12 @@ from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ....module_utils.commands.rule_modules import mode_after
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
-from ....module_utils.option_table import given_options, is_set
+from ....module_utils.option_table import is_set
 from ....module_utils.state_dir import DEFAULT_PATH
-from ....module_utils.typed_text import typed_list
-from ..arguments import given_arguments
+from ..arguments import given_arguments, given_options
 from ..runtime.private_names import task_of, templar_of
 from ..runtime.templating import as_text, evaluate, with_variables
+from ..typed_text import typed_list
 from .blank_variables import blanks_in, is_role_default
 from .entry_lists import SEPARATOR, join_entries, parts_of
 from .evaluated_once import HAS_LOOK, evaluated_once

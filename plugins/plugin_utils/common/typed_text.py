@@ -3,18 +3,19 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Reads values that were typed with brackets or quotes. ``-e NAME=VALUE`` and the forms of AWX pass them on as text.
 
-Ansible would split ``[1,50%]`` into ``[1`` and ``50%]``.
+Ansible would split ``[1,50%]`` into ``[1`` and ``50%]``. A list of quoted items, such as JSON, is read as YAML. Items
+without quotes are split at commas, because YAML refuses or misreads ``::/0``, ``fd00::``, ``*.yml`` and ``!node1``.
 """
 
 from __future__ import annotations
 
-import ast
-import json
 import re
-from contextlib import suppress
 from typing import Any
 
-from .messages import short_repr
+import yaml
+
+from ...module_utils.messages import short_repr
+from .cluster.yaml_documents import parse_yaml
 
 #: The number of characters that a message quotes.
 _EXCERPT = 60
@@ -22,6 +23,8 @@ _EXCERPT = 60
 _in_quotes = re.compile(r""""([^"]*)"|'([^']*)'""").fullmatch
 #: Matches ``"a",b``, and ``a","b``, which Ansible leaves of ``-e 'NAME="a","b"'``.
 _has_quoted_items = re.compile(r"""^["']|["']$|["']\s*,\s*["']""").search
+#: Matches ``["a"]`` and ``[{"a": 1}]``.
+_is_quoted_list = re.compile(r"""\[[\s{]*["']""").match
 #: Matches texts whose brackets belong to their first item: ``[fd00::1]:80``, ``[ab]*.yml``.
 _begins_with_item = re.compile(r"\[[^\[\],]*\][^\s,\]](?:.*[^\]])?", re.DOTALL).fullmatch
 
@@ -45,11 +48,18 @@ def typed_list(place: str, value: Any) -> Any:
         return _items(place, text, text) if _has_quoted_items(text) and "{" not in text else value
     if not text.endswith("]"):
         raise ValueError(_unreadable(place, text, "does not end with one. -e NAME=VALUE ends at the first space"))
-    for parse in (json.loads, ast.literal_eval):
-        with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
-            if isinstance(items := parse(text), list):
-                return items
+    if _is_quoted_list(text):
+        return _parsed(place, text)
     return _items(place, text, text[1:-1]) if text[1:-1].strip() else []
+
+
+def _parsed(place: str, text: str) -> Any:
+    try:
+        # The parser refuses the subclass of bytes that a text of Ansible 2.18 would return.
+        [items] = parse_yaml(str.encode(text))
+    except (yaml.YAMLError, ValueError):
+        raise ValueError(_unreadable(place, text, "is neither JSON nor YAML")) from None
+    return items
 
 
 def _items(place: str, text: str, between_brackets: str) -> list[str]:
