@@ -1793,3 +1793,10 @@ releases:
       - tried-guard.yml
       - window-record.yml
     release_date: '2027-01-04'
+  0.14.0:
+    changes:
+      release_summary: One engine conducts each change, and the steps that only the
+        collection uses are private.
+    fragments:
+      - 0.14.0.yml
+    release_date: '2027-01-05'

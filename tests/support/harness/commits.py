@@ -17,7 +17,7 @@ import pytest
 from support.harness.playbooks import PlaybookRun
 
 #: Tests of an upgrade under traffic start with this release.
-PREVIOUS_RELEASE = "9a0e7121"
+PREVIOUS_RELEASE = "55fe9483"
 _TOP = Path(__file__).resolve().parents[3]
 
 
