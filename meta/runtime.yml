@@ -9,8 +9,17 @@ action_groups:
     - floating_ip
     - kube_nat_chains
     - service_loop_block
-# These modules use the action plugin of another module.
 plugin_routing:
+  filter:
+    differing_hosts:
+      tombstone:
+        removal_version: 0.14.0
+        warning_text: Use the result differing_hosts of the module metal.nodenet.plan_report.
+    read_plan:
+      tombstone:
+        removal_version: 0.14.0
+        warning_text: To pin a run to a plan, set the variable nodenet_plan.
+  # These modules use the action plugin of another module.
   modules:
     calico_host_ips:
       action_plugin: metal.nodenet.kube_nat_chains

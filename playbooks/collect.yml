@@ -40,7 +40,7 @@
       ansible.builtin.import_tasks: tasks/report.yml
 
     - name: Write the archive
-      metal.nodenet.collect_archive:
+      metal.nodenet._collect_archive:
         snapshot: "{{ fleet_snapshot }}"
         cluster: "{{ fleet_source or {'file': fleet_snapshot.of_node_cluster | default([])} }}"
         hosts: "{{ ansible_play_hosts_all }}"

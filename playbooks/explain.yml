@@ -29,7 +29,7 @@
       ansible.builtin.import_tasks: tasks/gather_facts.yml
 
     - name: Look up the source and the destination
-      metal.nodenet.explain_step:
+      metal.nodenet._explain_step:
         source: "{{ source | default('', true) }}"
         destination: "{{ destination | default('', true) }}"
         service: "{{ service | default('', true) }}"
@@ -47,7 +47,7 @@
     # A node is read, can resolve a name, and has up to ten steps in which it follows real packets. If its rules have
     # the destination as a floating IP, the question begins again.
     - name: Read the nodes that the request reaches
-      metal.nodenet.explain_step:
+      metal.nodenet._explain_step:
         question: "{{ fleet_question.question }}"
         read: "{{ fleet_next.node }}"
         cluster: "{{ fleet_source }}"
@@ -62,7 +62,7 @@
       register: fleet_read
 
     - name: Give the answer
-      metal.nodenet.explain_step:
+      metal.nodenet._explain_step:
         question: "{{ fleet_question.question }}"
       when: fleet_question.unread | length > 0
       register: fleet_answer

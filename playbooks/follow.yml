@@ -36,7 +36,7 @@
       ansible.builtin.import_tasks: tasks/gather_facts.yml
 
     - name: Check the variables
-      metal.nodenet.change_step:
+      metal.nodenet._change_step:
         step: check_variables
       run_once: true
 

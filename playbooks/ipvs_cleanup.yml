@@ -27,7 +27,7 @@
   vars: *variables
   tasks:
     - name: Check the variables
-      metal.nodenet.change_step:
+      metal.nodenet._change_step:
         step: check_variables
       run_once: true
 

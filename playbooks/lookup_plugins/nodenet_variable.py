@@ -10,8 +10,8 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.metal.nodenet.plugins.filter.cluster_source import cluster_source
 from ansible_collections.metal.nodenet.plugins.filter.node_hosts import node_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.cluster_source import cluster_source
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
     batch_sizes,
     given_batch_sizes,

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin of ``change_step``."""
+"""Action plugin of ``_change_step``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ..module_utils.expectations.trials.records import TrialPhase
-from ..modules.change_step import DOCUMENTATION
+from ..modules._change_step import DOCUMENTATION
 from ..plugin_utils.change.journal.records import CheckPassed
 from ..plugin_utils.change.look.host_record import HostRecord
 from ..plugin_utils.change.look.modules import NodeModules

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin ``collect_archive``. It runs on the controller and does not connect to the host of the task."""
+"""Action plugin ``_collect_archive``. It runs on the controller and does not connect to the host of the task."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ansible.utils.display import Display
 
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import kinds_read
-from ..modules.collect_archive import DOCUMENTATION
+from ..modules._collect_archive import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.file import load_items

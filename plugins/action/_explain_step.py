@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin of ``explain_step``. Only a step with the option ``read`` connects to a host."""
+"""Action plugin of ``_explain_step``. Only a step with the option ``read`` connects to a host."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.probes.model import ProbeRequest, ProbeResponse
 from ..module_utils.reconcile.drift import RUN_FAILED
 from ..module_utils.sender.attempts import TCP, UDP
-from ..modules import cluster_snapshot, explain_step
+from ..modules import _explain_step, cluster_snapshot
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.bundles.contents import has_members
 from ..plugin_utils.common.cluster.file import no_garbage_collection
@@ -77,7 +77,7 @@ class ActionModule(ActionBase):
         self._drop_unrelated_variable()
         self._given = set(self._task.args)
         _result, arguments = self.validate_argument_spec(
-            argument_spec=documented_arguments(explain_step.DOCUMENTATION), required_by={"read": "question"},
+            argument_spec=documented_arguments(_explain_step.DOCUMENTATION), required_by={"read": "question"},
             mutually_exclusive=[("source", "question")], required_one_of=[("source", "question")])
         options = json.loads(json.dumps(arguments, default=str))
         try:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin ``follow_configuration``. It runs on the controller and does not connect to the host of the task."""
+"""Action plugin ``_follow_configuration``. It runs on the controller and does not connect to the host of the task."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
-from ..filter.api_access import api_access
+from ..filter._api_access import api_access
 from ..module_utils.agent.follow.options import parse_options, split_address
 from ..module_utils.cluster.api_client import ApiError, without_credentials
 from ..module_utils.stored.format import StateError
 from ..module_utils.stored.formats import FOLLOW_OPTIONS
-from ..modules.follow_configuration import DOCUMENTATION
+from ..modules._follow_configuration import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.rights import write_rights
 from ..plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin of ``prepare_node``. It calls a node once, unless packages must be installed."""
+"""Action plugin of ``_prepare_node``. It calls a node once, unless packages must be installed."""
 
 from __future__ import annotations
 

@@ -57,4 +57,4 @@ class FilterModule:
 
     def filters(self) -> dict[str, Any]:
         """Return the filters by name."""
-        return {"api_access": api_access}
+        return {"_api_access": api_access}

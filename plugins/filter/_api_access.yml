@@ -1,6 +1,6 @@
 ---
 DOCUMENTATION:
-  name: api_access
+  name: _api_access
   short_description: Read server and credentials from a kubeconfig
   version_added: 0.1.0
   author:
@@ -26,7 +26,7 @@ DOCUMENTATION:
 EXAMPLES: |
   - name: Show which API server a kubeconfig names
     ansible.builtin.debug:
-      msg: "{{ ('~/.kube/config' | metal.nodenet.api_access).server }}"
+      msg: "{{ ('~/.kube/config' | metal.nodenet._api_access).server }}"
 
 RETURN:
   _value:

@@ -124,11 +124,11 @@ from ansible.errors import AnsibleError, AnsibleParserError
 from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
 from ansible.utils.path import unfrackpath
 
-from ..filter.cluster_source import cluster_source
 from ..module_utils.cluster.fields import ObjectError
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import missing_kinds
 from ..module_utils.messages import one_line
+from ..plugin_utils.change.pin.cluster_source import cluster_source
 from ..plugin_utils.common.bundles.saves import saved_nodes
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.kubeconfig import split_paths

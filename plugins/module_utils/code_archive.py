@@ -19,7 +19,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 PACKAGE = "nodenet"
-#: The argument of the module ``run_code`` that says what to run. All others belong to that module.
+#: The argument of the module ``_run_code`` that says what to run. All others belong to that module.
 REQUEST = "nodenet_code"
 #: The key of a result that asks for the archive. Nothing has run then.
 NEEDS_ARCHIVE = "nodenet_needs_archive"

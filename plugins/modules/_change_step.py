@@ -2,12 +2,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Documentation of the action plugin ``change_step``."""
+"""Documentation of the action plugin ``_change_step``."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: change_step
+module: _change_step
 short_description: "Internal: check the variables of a playbook, or take a step of a review or a write"
 version_added: 0.1.0
 author:
@@ -57,7 +57,7 @@ attributes:
 
 EXAMPLES = r"""
 - name: Warn about misspelled variables
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: check_variables
 """
 

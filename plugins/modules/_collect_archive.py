@@ -2,12 +2,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Documentation of the action plugin ``collect_archive``."""
+"""Documentation of the action plugin ``_collect_archive``."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: collect_archive
+module: _collect_archive
 short_description: "Internal: save a cluster and the states of its nodes in one archive"
 version_added: 0.1.0
 author:
@@ -63,7 +63,7 @@ attributes:
 
 EXAMPLES = r"""
 - name: Write the archive
-  metal.nodenet.collect_archive:
+  metal.nodenet._collect_archive:
     snapshot: "{{ snapshot }}"
     hosts: "{{ ansible_play_hosts_all }}"
     dest: collected.tar.gz

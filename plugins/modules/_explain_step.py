@@ -2,12 +2,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The documentation of ``metal.nodenet.explain_step``. Its action plugin does the work."""
+"""The documentation of ``metal.nodenet._explain_step``. Its action plugin does the work."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: explain_step
+module: _explain_step
 short_description: "Internal: do one step of the playbook explain"
 version_added: 0.1.0
 author:
@@ -91,7 +91,7 @@ attributes:
 
 EXAMPLES = r"""
 - name: Explain a connection from saved files, which needs only one step
-  metal.nodenet.explain_step:
+  metal.nodenet._explain_step:
     source: shop/cart-7d9f
     destination: default/web
     cluster:

@@ -2,12 +2,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Documentation of ``follow_configuration``. Its action plugin does the work."""
+"""Documentation of ``_follow_configuration``. Its action plugin does the work."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: follow_configuration
+module: _follow_configuration
 short_description: "Internal: check the options and credentials of the role follow"
 version_added: 0.1.0
 author:
@@ -98,7 +98,7 @@ configuration:
   returned: success
   type: dict
 files:
-  description: Names of the files in O(directory), by the keys of the filter P(metal.nodenet.api_access#filter).
+  description: Names of the files in O(directory), by the keys of the filter P(metal.nodenet._api_access#filter).
   returned: success
   type: dict
 """

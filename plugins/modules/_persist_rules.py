@@ -2,12 +2,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The module ``metal.nodenet.persist_rules``."""
+"""The module ``metal.nodenet._persist_rules``."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: persist_rules
+module: _persist_rules
 short_description: "Internal: do the work of the role persistence"
 version_added: 0.3.0
 author:
@@ -86,7 +86,7 @@ requirements:
 
 EXAMPLES = r"""
 - name: Restore the rules after reboots, but not after flushes
-  metal.nodenet.persist_rules:
+  metal.nodenet._persist_rules:
     heal: false
 """
 

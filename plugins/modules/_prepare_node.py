@@ -2,12 +2,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The module ``metal.nodenet.prepare_node``."""
+"""The module ``metal.nodenet._prepare_node``."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: prepare_node
+module: _prepare_node
 short_description: "Internal: do the work of the role prerequisites"
 version_added: 0.3.0
 author:
@@ -111,7 +111,7 @@ requirements:
 
 EXAMPLES = r"""
 - name: Prepare a node for nftables mode
-  metal.nodenet.prepare_node:
+  metal.nodenet._prepare_node:
     iptables: false
     nftables: true
     route_localnet: never

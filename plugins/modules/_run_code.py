@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: run_code
+module: _run_code
 short_description: "Internal: run another module of the collection on a node"
 version_added: 0.6.0
 author:
@@ -31,7 +31,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-# This task uses run_code.
+# This task uses _run_code.
 - name: Show the guard of a node
   metal.nodenet.commit_guard:
     state: gathered

@@ -43,7 +43,7 @@ options:
     type: path
   collect:
     description:
-      - Keep the state of the node on the controller, for M(metal.nodenet.collect_archive) in the same run.
+      - Keep the state of the node on the controller, for the archive of the playbook C(metal.nodenet.collect).
     type: bool
     default: false
   tolerance:

@@ -67,7 +67,7 @@ def test_the_other_ways_to_install(lab):
 
 def test_debugging_on_a_node(lab):
     output = lab.exec("ctl", "bash", "-c", line_of("docs/develop/extending.md", "ANSIBLE_KEEP_REMOTE_FILES"))
-    folder = re.search(r"(/[\w./-]+)/AnsiballZ_run_code.py", output)[1]
+    folder = re.search(r"(/[\w./-]+)/AnsiballZ__run_code.py", output)[1]
     repeat = line_of("docs/develop/extending.md", "python3 AnsiballZ")
     assert '"response"' in lab.exec("node1", "env", "-C", folder, *repeat.split())
 

@@ -4,7 +4,8 @@
 """Generates documentation that would otherwise have to be written twice:
 
 - RETURN of the modules that manage rules, as a short form of that in the doc fragment netfilter
-- docs/modules/*.md and docs/plugins/*.md, from the documentation in the plugins
+- docs/modules/*.md and docs/plugins/*.md, from the documentation in the plugins. Private plugins, whose names begin
+  with an underscore, get no page
 - docs/modules/shared.md, from the doc fragments of the modules that manage rules
   The pages of these modules also get the texts in module_details.yml, which are too long for ansible-doc
 - docs/playbooks.md, from the comment at the top of each playbook
@@ -37,10 +38,10 @@ END = "<!-- end of list -->"
 #: Plugin type, directory of the code, directory of the pages.
 KINDS = (("module", "modules", "modules"), ("connection", "connection", "plugins"), ("filter", "filter", "plugins"),
          ("inventory", "inventory", "plugins"))
-#: The sections of docs/reference.md, and the modules and filters in each. All others are internal steps.
-WRITING, INSPECTING, CHANGING, ROLES, PLUGINS, FILTERS, INTERNAL = SECTIONS = (
+#: The sections of docs/reference.md, and the modules and filters in each.
+WRITING, INSPECTING, CHANGING, ROLES, PLUGINS, FILTERS = SECTIONS = (
     "Modules that write rules", "Modules that inspect", "Modules for your own change windows", "Roles and playbooks",
-    "Inventory and connection", "Filters", "Internal steps")
+    "Inventory and connection", "Filters")
 CALICO_MODULES = ("calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
 RULE_MODULES = ("kube_nat_chains", *CALICO_MODULES)
 #: The page with what the rule modules get from doc fragments.
@@ -48,8 +49,7 @@ SHARED = "shared"
 PUBLIC = {WRITING: (*RULE_MODULES, SHARED, "ipvs_cleanup"),
           INSPECTING: ("node_audit", "packet_trace", "nftables_readiness", "connection_probe", "cluster_snapshot"),
           CHANGING: ("plan_report", "commit_guard", "node_agent"),
-          FILTERS: ("compact_hosts", "differing_hosts", "node_hosts", "read_plan")}
-INTERNAL_NOTE = "The collection's playbooks and roles run these steps. You do not need them in your own."
+          FILTERS: ("compact_hosts", "node_hosts")}
 #: The description of an option begins with this word if the page leaves the option out.
 NOT_FOR_TASKS = "Internal."
 DETAILS = yaml.safe_load(Path(__file__).with_name("module_details.yml").read_text(encoding="utf-8"))
@@ -153,7 +153,7 @@ def _written() -> Iterator[Path]:
 
 def _pages() -> Iterator[tuple[Path, str]]:
     for kind, code, folder in KINDS:
-        names = sorted({path.stem for path in (TOP / "plugins" / code).glob("*.py")} - {"__init__"})
+        names = sorted(path.stem for path in (TOP / "plugins" / code).glob("[!_]*.py"))
         command = ["ansible-doc", "--json", "--type", kind, *(NAMESPACE + name for name in names)]
         run = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True)
         documented = json.loads(run.stdout)
@@ -169,8 +169,6 @@ def _pages() -> Iterator[tuple[Path, str]]:
 def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
     doc = found["doc"]
     parts = [MARK.format(source=source), f"# {NAMESPACE}{name} ({kind})", _sentence(doc["short_description"])]
-    if kind in ("module", "filter") and _section_of(name) == INTERNAL:
-        parts.append("This is an [internal step](../reference.md#internal-steps) of the playbooks and roles.")
     summary, *details = map(_text, _lines(doc["description"]))
     if name in DETAILS:
         # The last paragraph of the opening leads to this page.
@@ -352,16 +350,14 @@ def _with_list(index: str, pages: dict[Path, str]) -> str:
     for path in sorted(pages, key=lambda page: listed.index(page.stem) if page.stem in listed else len(listed)):
         _mark, title, short, *_more = pages[path].strip().split("\n\n")
         link = f"[{title[2:].removeprefix(NAMESPACE)}]({path.relative_to(TOP / 'docs').as_posix()})"
-        section = _section(path, title)
-        rows[section].append(link if section == INTERNAL else f"| {link} | {short} |")
+        rows[_section(path, title)].append(f"| {link} | {short} |")
     for role in sorted(TOP.glob("roles/*/meta/argument_specs.yml")):
         spec = yaml.safe_load(role.read_text(encoding="utf-8"))["argument_specs"]["main"]
         name, short = role.parents[1].name, _sentence(spec["short_description"])
         rows[ROLES].append(f"| [{name} (role)](../roles/{name}/README.md) | {short} |")
-    internal = f"## {INTERNAL}\n\n{INTERNAL_NOTE}\n\n" + ",\n".join(rows.pop(INTERNAL))
     tables = "\n\n".join(f"## {section}\n\n| name | purpose |\n|---|---|\n" + "\n".join(lines)
                          for section, lines in rows.items())
-    return f"{head}{BEGIN}\n\n{tables}\n\n{internal}\n\n{END}{tail}"
+    return f"{head}{BEGIN}\n\n{tables}\n\n{END}{tail}"
 
 
 def _section(page: Path, title: str) -> str:
@@ -370,11 +366,10 @@ def _section(page: Path, title: str) -> str:
         return ROLES
     if title.endswith(("(inventory)", "(connection)")):
         return PLUGINS
-    return _section_of(page.stem)
-
-
-def _section_of(module_or_filter: str) -> str:
-    return next((section for section, names in PUBLIC.items() if module_or_filter in names), INTERNAL)
+    for section, names in PUBLIC.items():
+        if page.stem in names:
+            return section
+    raise SystemExit(f"{page.stem}: add it to PUBLIC in tests/tools/plugin_docs.py, or begin its name with _")
 
 
 def _lines(text: str | list[str] | None) -> list[str]:

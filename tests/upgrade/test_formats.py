@@ -18,7 +18,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
+from ansible_collections.metal.nodenet.plugins.action._follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import (
     guard,
     left_rules,

@@ -1,10 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The public names are those in ``public_names.txt``.
+"""``public_names.txt`` lists the names that the manual shows, so that none is added or lost by accident.
 
-A line of that file is never removed: a renamed thing keeps its old name as an alias. To add new names, run
-``cd tests && python -m upgrade.test_public_names``.
+A line may go only if users gain from that, and together with an upgrade step in the changelog. To write the list again,
+run ``cd tests && python -m upgrade.test_public_names``.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ import json
 import re
 import subprocess
 from pathlib import Path
+from typing import Any
 
 import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
@@ -34,15 +34,15 @@ def item_choices(entry):
     return re.findall(r"V\((\w+)\)", sentence[1]) if sentence else []
 
 
-def without_empty_defaults(names):
-    """For the same reason, a role does not state an empty default. Any other default would be a new name."""
-    return {name for name in names if not re.fullmatch(r"role .* defaults to (\[]|{})", name)}
+def is_internal(entry: dict[str, Any]) -> bool:
+    description = entry.get("description") or ""
+    return (description if isinstance(description, str) else description[0]).startswith("Internal.")
 
 
 def options(prefix, entries):
     for name, entry in (entries or {}).items():
-        if name == "other variables":
-            # See OTHERS in tests/tools/role_docs.py.
+        # See OTHERS in tests/tools/role_docs.py, and NOT_FOR_TASKS in tests/tools/plugin_docs.py.
+        if name == "other variables" or is_internal(entry):
             continue
         choices = entry.get("choices") or item_choices(entry)
         for alias in (name, *entry.get("aliases", ())):
@@ -59,7 +59,7 @@ def plugins_and_roles():
     dump = json.loads(subprocess.check_output(["ansible-doc", "--metadata-dump", "metal.nodenet"]))["all"]
     for kind, plugins in dump.items():
         for full_name, plugin in plugins.items():
-            if full_name.startswith("metal.nodenet."):
+            if full_name.startswith("metal.nodenet.") and not full_name.startswith("metal.nodenet._"):
                 name = f"{kind} {full_name.removeprefix('metal.nodenet.')}"
                 yield name
                 yield from options(f"{name} ", plugin.get("doc", {}).get("options"))
@@ -70,11 +70,9 @@ def plugins_and_roles():
 
 
 def beyond_ansible_doc():
-    """Yield what the rule modules have although their pages are too short for it."""
+    """Yield the results of the rule modules that only the manual has in full."""
     returns = yaml.safe_load(ModuleDocFragment.RETURN)
-    for module, arguments in ARGUMENTS.items():
-        spec = arguments["argument_spec"]
-        yield from options(f"module {module} ", {name: spec[name] for name in INTERNAL_OPTIONS & spec.keys()})
+    for module in ARGUMENTS:
         yield from options(f"module {module} returns ", {"traffic": returns["traffic"]})
 
 
@@ -106,9 +104,9 @@ def public_names():
 
 def test_no_name_is_lost_and_each_new_one_is_listed():
     listed, current = set(LIST.read_text().splitlines()), public_names()
-    assert sorted(without_empty_defaults(listed) - current) == [], "users rely on these"
+    assert sorted(listed - current) == [], "users rely on these: keep them, or add an upgrade step to the changelog"
     assert sorted(current - listed) == [], "add these to the list, as the docstring says"
 
 
 if __name__ == "__main__":
-    LIST.write_text("".join(f"{name}\n" for name in sorted(public_names().union(LIST.read_text().splitlines()))))
+    LIST.write_text("".join(f"{name}\n" for name in sorted(public_names())))

@@ -13,10 +13,10 @@ import time
 import zipfile
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import is_planned_input, read_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from support.harness.agent import Agent
@@ -214,8 +214,8 @@ def test_a_plan_accepts_only_its_input(old):
     for number in (2, 3):
         items = with_markers(reduce_objects(objects(number)["items"]), [] if has_markers else ["WorkloadEndpoint"])
         (folder / "now.json.gz").write_bytes(compress_items(items))
-        plan = read_plan(str(folder / ".nodenet/plan.json"), "node1", str(folder / "now.json.gz"))
-        assert plan["same_input"] == (number == 3)
+        plan = read_plan(str(folder / ".nodenet/plan.json"))
+        assert is_planned_input(plan, str(folder / "now.json.gz")) == (number == 3)
     assert SnapshotFolder(str(folder / ".nodenet/snapshots")).last_services() == {"default/web0"}
 
 
@@ -261,7 +261,7 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False),
     ("19d0fe81", True, False), ("c1f9cd1b", True, False), ("cb0dff40", True, False), ("fd690330", True, False),
     ("2c935d63", True, False), ("51e9a74a", True, False), ("eea313b5", True, False), ("f81c4ed7", True, False),
-    ("05b6b2a1", True, False), ("e9595892", True, False), ("9a0e7121", True, False)],
+    ("05b6b2a1", True, False), ("e9595892", True, False), ("9a0e7121", True, False), ("55fe9483", True, False)],
     indirect=["old"])
 def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
     old.guard("confirmed", "run-3")

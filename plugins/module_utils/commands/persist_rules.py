@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The module ``persist_rules``: manage the node agent together with the systemd units that run it."""
+"""The module ``_persist_rules``: manage the node agent together with the systemd units that run it."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _LISTED = {"present": "this version is installed", "absent": "removed", "forgott
 
 @dataclass(frozen=True)
 class PersistOptions(node_agent.AgentOptions):
-    """The options of the module ``persist_rules``."""
+    """The options of the module ``_persist_rules``."""
 
     state: str = option("str", "present",
                         choices=["present", "absent", "forgotten", "stopped", "started", "without_follow"])
@@ -55,7 +55,7 @@ class PersistOptions(node_agent.AgentOptions):
 
 
 def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -> dict[str, Any]:
-    """Run the module ``persist_rules`` and return its result. Raises ``NetfilterError``."""
+    """Run the module ``_persist_rules`` and return its result. Raises ``NetfilterError``."""
     changes = SystemChanges(options.check_mode)
     has_units = options.units == "always" or (options.units == "auto" and service_manager() == "systemd")
     units = SystemdUnits(options.unit_dir, changes) if has_units else None

@@ -1,6 +1,6 @@
 ---
 - name: Check options and credentials
-  metal.nodenet.follow_configuration:
+  metal.nodenet._follow_configuration:
     kubeconfig: "{{ follow_kubeconfig }}"
     context: "{{ follow_context }}"
     token: "{{ follow_token }}"

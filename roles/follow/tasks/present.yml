@@ -39,7 +39,7 @@
     label: "{{ item.value }}"
   no_log: true
   vars:
-    follow_access: "{{ follow_kubeconfig | metal.nodenet.api_access(follow_context, follow_token) }}"
+    follow_access: "{{ follow_kubeconfig | metal.nodenet._api_access(follow_context, follow_token) }}"
 
 - name: Write the configuration
   ansible.builtin.copy:

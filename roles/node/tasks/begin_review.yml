@@ -2,7 +2,7 @@
 # For the roles node, kube_nat and calico_nat: see plugins/plugin_utils/change/role/host_tasks.py. The tasks of a review
 # have the tag always, and do nothing if the tags select no module.
 - name: Look at the node
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: look
   register: node_look
   tags: [nodenet, always]

@@ -1,6 +1,6 @@
 ---
 - name: Install or remove the node agent and its systemd units
-  metal.nodenet.persist_rules:
+  metal.nodenet._persist_rules:
     state: "{{ persistence_state }}"
     state_dir: "{{ persistence_state_dir }}"
     units: "{{ persistence_units }}"

@@ -1,7 +1,7 @@
 ---
 # For the role node.
 - name: Remove the node agent, its saved data and the units
-  metal.nodenet.persist_rules:
+  metal.nodenet._persist_rules:
     state: absent
     state_dir: "{{ node_state_dir }}"
     units: "{{ persistence_units }}"

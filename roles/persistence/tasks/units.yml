@@ -1,6 +1,6 @@
 ---
 - name: Install or remove the systemd units
-  metal.nodenet.persist_rules:
+  metal.nodenet._persist_rules:
     state: "{{ persistence_state }}"
     only_units: true
     state_dir: "{{ persistence_state_dir }}"

@@ -65,7 +65,7 @@ def _import_ansible() -> None:
 
 
 def _import_archive(data: bytes) -> None:
-    """Import all files of the archive, and let the module ``run_code`` find them if it is asked for this archive."""
+    """Import all files of the archive, and let the module ``_run_code`` find them if it is asked for this archive."""
     from ansible_collections.metal.nodenet.plugins.module_utils import code_archive, kept_code
 
     archive = code_archive.CodeArchive(data)
@@ -141,7 +141,7 @@ def _take_surroundings(process: Path) -> None:
 
 def _run_module(path: str) -> None:
     source = Path(path).read_bytes() if path else sys.stdin.buffer.read()
-    if b"metal.nodenet.plugins.modules.run_code" not in source:
+    if b"metal.nodenet.plugins.modules._run_code" not in source:
         # Other modules may need files that only their own zip file has.
         for name in [name for name in sys.modules if name.startswith("ansible")]:
             del sys.modules[name]

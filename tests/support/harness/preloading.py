@@ -32,8 +32,8 @@ def import_package(name: str, without: Container[str] = ()) -> None:
     """Import the files of a package in ``plugins``, such as ``plugin_utils.common``."""
     package = f"ansible_collections.metal.nodenet.plugins.{name}"
     folder = Path(importlib.import_module(package).__path__[0])
-    for path in sorted(folder.rglob("[a-z]*.py")):
-        if str(path.relative_to(folder)) not in without:
+    for path in sorted(folder.rglob("*.py")):
+        if path.stem != "__init__" and str(path.relative_to(folder)) not in without:
             importlib.import_module(".".join([package, *path.relative_to(folder).with_suffix("").parts]))
 
 

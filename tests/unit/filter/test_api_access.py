@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible.errors import AnsibleFilterError
-from ansible_collections.metal.nodenet.plugins.filter.api_access import api_access
+from ansible_collections.metal.nodenet.plugins.filter._api_access import api_access
 
 CLUSTER = {"server": "https://192.0.2.1:6443", "certificate-authority-data": base64.b64encode(b"CA").decode()}
 

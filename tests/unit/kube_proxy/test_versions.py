@@ -29,4 +29,3 @@ def test_option_layout_has_all_versions_and_defaults_to_detection() -> None:
     assert [option["default"] for option in options] == ["auto"] * 3
     assert list(map(layout_of, names)) == names
     assert f"| {names[1]} to {names[-1]} |" in (_TOP / "docs/versions.md").read_text(encoding="utf-8")
-    assert _yaml("plugins/filter/route_localnet.yml")["DOCUMENTATION"]["options"]["_input"]["choices"] == names

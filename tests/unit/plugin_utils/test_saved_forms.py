@@ -15,7 +15,6 @@ import tarfile
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.filter.route_localnet import route_localnet
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import calico_version
 from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
@@ -27,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.route_localnet import needs_route_localnet
 from support.generators.saved_forms import EDITS, ENCODINGS, PACKINGS, SURROUNDINGS, pack_files
 from support.samples.builders import service
 
@@ -163,7 +163,7 @@ def test_objects_with_the_name_of_a_command_are_objects(tmp_path):
 @pytest.mark.parametrize("typed", [1.30, "1.3", "1.30.2", "v1.30", "v1.30.2+k3s1", "v1.30.4-eks-a737599"])
 def test_versions_as_typed(typed):
     assert layout_of(typed) == "1.30"
-    assert route_localnet(typed)
+    assert needs_route_localnet(typed, [], True)
     # A patch of 3.30 has added that colon.
     version = calico_version(str(typed).replace("1.3", "3.3"))
     assert version._replace(masquerade_colon=True) == calico_version("3.30")

@@ -143,13 +143,13 @@ def check_guard_and_healing(mode: str) -> None:
     (UNITS / "nodenet-heal.service.d").mkdir(exist_ok=True)
     (UNITS / "nodenet-heal.service.d/pipes.conf").write_text("[Service]\nCapabilityBoundingSet=~CAP_SYS_RESOURCE\n")
     Path("/proc/sys/fs/pipe-max-size").write_text("4096")
-    with_agent("persist_rules", heal_interval=10)
+    with_agent("_persist_rules", heal_interval=10)
     flush()
     wait_until(lambda: addresses() == {OLD, POOL}, "the rules are healed")
     wait_until(lambda: "activating" not in shell("systemctl show -p ActiveState nodenet-heal"), "healing ends")
     passed(mode, "healing")
     # After the reboot, healing must not do the work of the other units.
-    with_agent("persist_rules", heal=False)
+    with_agent("_persist_rules", heal=False)
 
 
 def check_follower(mode: str) -> None:

@@ -107,7 +107,7 @@ def _brought_modules(items: Sequence[HostItem]) -> list[SystemChange]:
 def run_package_manager(modules: NodeModules, found: Mapping[str, Any], options: Mapping[str, Any],
                         is_check: bool) -> dict[str, Any]:
     """Return its result for what ``prepare_node`` has found missing."""
-    action = load_action(modules.action, "prepare_node", "prepare_node", {}, modules.variables.templar)
+    action = load_action(modules.action, "_prepare_node", "_prepare_node", {}, modules.variables.templar)
     task_of(action).check_mode = is_check
     return dict(action.install(found, options, modules.variables.raw))
 

@@ -87,7 +87,7 @@ def _tasks(items: Iterable[Any]) -> Iterator[Any]:
 
 
 def _begins_review(task: Any) -> bool:
-    if task.action == "metal.nodenet.change_step":
+    if task.action == "metal.nodenet._change_step":
         return bool(task.args.get("step") == "look")
     return (task.action.endswith("include_role") and task.args.get("name") in _ROLES
             and task.args.get("tasks_from") in _WITH_REVIEW)

@@ -71,5 +71,5 @@ def _error_of_task(failure: Mapping[str, Any]) -> str:
     result = next((item for item in result.get("results", ()) if item.get("failed")), result)
     message = str(result.get("msg") or "no message")
     # These messages are complete without the name of the task.
-    is_complete = failure["action"].startswith(("ansible.builtin.fail", "metal.nodenet.change_step", "nodenet_"))
+    is_complete = failure["action"].startswith(("ansible.builtin.fail", "metal.nodenet._change_step", "nodenet_"))
     return message if is_complete else f"{failure['name']}: {message}"

@@ -69,7 +69,7 @@ def archive_sha256() -> str:
 
 
 def archive_as_text() -> str:
-    """Return the archive of this run in the form for the module ``run_code``."""
+    """Return the archive of this run in the form for the module ``_run_code``."""
     return once_per_run(C.DEFAULT_LOCAL_TMP, "code as text", (),
                         lambda _name: base64.b64encode(zlib.compress(_of_run())).decode())
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The arguments of ``prepare_node`` and ``persist_rules``, for their tasks and for the look of the role ``node``.
+"""The arguments of ``_prepare_node`` and ``_persist_rules``, for their tasks and for the look of the role ``node``.
 
 The functions raise ``AnsibleActionFail``, which names the variable.
 """
@@ -24,7 +24,7 @@ _OF_PERSISTENCE = ("units", "unit_dir", "heal", "heal_interval", "timeout", "pyt
 
 
 def prepare_arguments(given: Mapping[str, Any], variables: Variables, of_role: bool) -> dict[str, Any]:
-    """Return the arguments of ``prepare_node``. ``of_role``: the variables of the role give all but the stage."""
+    """Return the arguments of ``_prepare_node``. ``of_role``: the variables of the role give all but the stage."""
     spec = PrepareOptions.argument_spec()
     if of_role:
         given = {**given, **{option: variables.read(f"prerequisites_{option}") for option in spec
@@ -40,7 +40,7 @@ def prepare_arguments(given: Mapping[str, Any], variables: Variables, of_role: b
 
 
 def persist_arguments(given: Mapping[str, Any], variables: Variables, of_node: bool) -> dict[str, Any]:
-    """Return the arguments of ``persist_rules``. ``of_node``: the variables of the role ``node`` give them."""
+    """Return the arguments of ``_persist_rules``. ``of_node``: the variables of the role ``node`` give them."""
     try:
         if of_node:
             state = variables.read("persistence_state") if variables.is_on("node_persistence") else "forgotten"

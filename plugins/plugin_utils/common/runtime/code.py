@@ -13,12 +13,13 @@ from ....module_utils.kept_code import DELETE, KEEP, LEAVE
 from ..node.agent_archive import archive_as_text, archive_sha256
 
 OUR_MODULES = "metal.nodenet."
+_RUN_CODE = OUR_MODULES + "_run_code"
 #: The commands of roles and playbooks. They are in ``module_utils/commands``, because no task can use them.
 _COMMANDS = {"steps": "steps", "outlook": "plan_commands", "preview": "plan_commands", "trials": "trials"}
 #: These only read a node, and leave nothing on it.
 _DIAGNOSES = ("node_audit", "connection_probe", "packet_trace", "nftables_readiness", "preview")
 #: With ``state: absent``, these remove the collection's files from a node.
-_REMOVERS = ("node_agent", "persist_rules", "prepare_node")
+_REMOVERS = ("node_agent", "_persist_rules", "_prepare_node")
 
 
 def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
@@ -30,7 +31,7 @@ def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
                "kept": _kept_code(module, arguments, bool(action._task.check_mode))}
 
     def run(**archive: str) -> dict[str, Any]:
-        return dict(action._execute_module(module_name=OUR_MODULES + "run_code", task_vars=variables, wrap_async=is_job,
+        return dict(action._execute_module(module_name=_RUN_CODE, task_vars=variables, wrap_async=is_job,
                                            module_args={**arguments, REQUEST: {**request, **archive}}))
 
     # A node that is only audited never has the archive. The result of a job comes too late to send it.

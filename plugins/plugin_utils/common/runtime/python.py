@@ -28,7 +28,7 @@ def run_on_node(action: Any, module: str | None, arguments: Mapping[str, Any],
     """Return the result of a module; of the task's own if ``module`` is None. ``action``: the task's action plugin.
 
     The node is asked for its interpreters only if a module may have failed to start. The module runs again only if its
-    Python was too old, in which case it has ended during its imports (``modules/run_code.py``).
+    Python was too old, in which case it has ended during its imports (``modules/_run_code.py``).
     """
     def run(task_vars: Mapping[str, Any] | None) -> dict[str, Any]:
         if module is None or module.startswith(OUR_MODULES):

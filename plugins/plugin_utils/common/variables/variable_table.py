@@ -16,7 +16,7 @@ from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from ....module_utils.trace.compare.effects import REFUSABLE
-from ....modules import cluster_snapshot, explain_step, node_audit, plan_report
+from ....modules import _explain_step, cluster_snapshot, node_audit, plan_report
 from ..arguments import documented_arguments
 
 
@@ -84,7 +84,7 @@ def _setting(kind: str, playbooks: str, rows: Mapping[str, str], **fields: Any) 
 
 #: A playbook omits an option if its variable is not set, so such a variable has the default of the option.
 _SNAPSHOT_OPTIONS = documented_arguments(cluster_snapshot.DOCUMENTATION)
-_EXPLAIN_OPTIONS = documented_arguments(explain_step.DOCUMENTATION)
+_EXPLAIN_OPTIONS = documented_arguments(_explain_step.DOCUMENTATION)
 _AUDIT_OPTIONS = documented_arguments(node_audit.DOCUMENTATION)
 _REPORT_OPTIONS = documented_arguments(plan_report.DOCUMENTATION)
 

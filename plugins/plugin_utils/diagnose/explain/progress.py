@@ -37,7 +37,7 @@ class Progress:
     """Its file is in Ansible's private temporary directory, and lasts only as long as the run."""
 
     follower: Follower
-    #: The options of ``explain_step``. Without ``connect``, there are no probes.
+    #: The options of ``_explain_step``. Without ``connect``, there are no probes.
     saves: str | None
     probes: Probes | None
     max_nodes: int

@@ -30,7 +30,7 @@ from .question.question import Question
 class RuleSearch:
     """The search of one run. It outlasts the question, which is asked again after each mapping that is found."""
 
-    #: The option of ``explain_step``.
+    #: The option of ``_explain_step``.
     via: str = ""
     mappings: list[NodeMapping] = field(default_factory=list)
     #: Whether the question does not know the last of the mappings yet.

@@ -11,7 +11,7 @@
     fleet_applying: true
   block:
     - name: Try the expected connections before the write of {{ node_review_ended.batch.title }}
-      metal.nodenet.change_step:
+      metal.nodenet._change_step:
         step: begin_write
       register: fleet_decision
       tags: [always]
@@ -23,7 +23,7 @@
       ansible.builtin.import_tasks: roll_back.yml
 
 - name: Take back a node whose floating IP has not arrived on the other one
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: take_back
   when: fleet_decision.has_partner | default(false)
   run_once: "{{ not fleet_batch.has_partners | default(true) }}"  # noqa: run-once[task]
@@ -32,7 +32,7 @@
   tags: [always]
 
 - name: Stop unless the batch is confirmed
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: end_batch
     arguments:
       is_first: "{{ node_review_ended.batch.is_first }}"

@@ -17,6 +17,6 @@
   tags: [always]
 
 - name: Note that the probe tasks have passed
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: checked
   tags: [always]

@@ -1,7 +1,7 @@
 ---
 # nodenet_probe is the entry of nodenet_probes that is running.
 - name: Run the probes
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: probe
     arguments:
       probe: "{{ nodenet_probe }}"

@@ -1,7 +1,7 @@
 ---
 # For a rescue section. The last task of the batch reports the error.
 - name: Roll back
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: undo
     arguments:
       failure:

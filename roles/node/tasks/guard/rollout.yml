@@ -18,7 +18,7 @@
 
 # If all hosts of the last batch have left the play, none of them could run this task in batch.yml.
 - name: Stop unless all batches are confirmed
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: end_batch
   run_once: true  # noqa: run-once[task]
   tags: [always]

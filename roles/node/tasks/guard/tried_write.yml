@@ -2,7 +2,7 @@
 # Changes the rules of a batch under a guard, with node_probe_expectations, for the role and for apply. Each node has
 # already tried its own connections once.
 - name: Choose the hosts that also try the nodes of this batch
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: choose_senders
   register: fleet_batch
   run_once: true  # noqa: run-once[task]
@@ -17,7 +17,7 @@
   ansible.builtin.import_tasks: ../guard/write.yml
 
 - name: Try the expected connections after the write
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: try
     arguments: {phase: after}
   when: fleet_decision.has_trials
@@ -28,6 +28,6 @@
   ansible.builtin.import_tasks: ../guard/try_others.yml
 
 - name: Confirm the change and stop the rollback timer
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: confirm
   tags: [always]

@@ -1,6 +1,6 @@
 ---
 - name: Try the broken connections again
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: try
     arguments: {phase: again}
   # The outcome says that the effect of the rollback is unknown.

@@ -1,7 +1,7 @@
 ---
 # An empty name stands for the controller. A sender without a result keeps the batch from being confirmed.
 - name: Try the expected connections from other hosts
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: try_other
     arguments:
       host: "{{ fleet_item }}"

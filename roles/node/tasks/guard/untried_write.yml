@@ -4,6 +4,6 @@
   ansible.builtin.import_tasks: ../guard/write.yml
 
 - name: Confirm the change and stop the rollback timer
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: confirm
   tags: [always]

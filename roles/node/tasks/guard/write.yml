@@ -1,7 +1,7 @@
 ---
 # The files that apply shares name their directory. For a bare name, Ansible would prefer one in the working directory.
 - name: Start the rollback timer, and write the rules
-  metal.nodenet.change_step:
+  metal.nodenet._change_step:
     step: write
     arguments:
       cluster: "{{ fleet_snapshot.path | default('') }}"

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import agent_check
-from ansible_collections.metal.nodenet.plugins.modules import persist_rules
+from ansible_collections.metal.nodenet.plugins.modules import _persist_rules
 from support.fakes.shims import Shims
 from support.harness.agent import Agent
 from support.harness.systemd_machine import SITE, SystemdMachine, systemd_machine
@@ -47,7 +47,7 @@ def in_check(shims: Shims, tool: str, script: str) -> None:
 
 def persist(agent: Agent, shims: Shims, **arguments: Any) -> dict[str, Any]:
     shims.add("systemctl", "echo enabled; echo ActiveState=active")
-    return agent.node.module(module=persist_rules, state_dir=str(agent.folder), agent=str(agent.sent),
+    return agent.node.module(module=_persist_rules, state_dir=str(agent.folder), agent=str(agent.sent),
                              agent_sha256=agent.sha256, units="always", unit_dir=str(shims.folder),
                              environment={**shims.environment, "PYTHONPATH": str(SITE)}, **arguments)
 

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.action.explain_step import _answer
+from ansible_collections.metal.nodenet.plugins.action._explain_step import _answer
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.modules import connection_probe
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer

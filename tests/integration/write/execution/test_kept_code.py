@@ -14,7 +14,7 @@ import sys
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils import kept_code
 from ansible_collections.metal.nodenet.plugins.module_utils.code_archive import NEEDS_ARCHIVE, REQUEST, CodeArchive
-from ansible_collections.metal.nodenet.plugins.modules import run_code
+from ansible_collections.metal.nodenet.plugins.modules import _run_code
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_archive import (
     archive_as_text,
     archive_sha256,
@@ -44,7 +44,7 @@ def run(host, sends=False):
     """Return whether a module has run. It is small, and its result shows that it has got its arguments."""
     request = {"name": "metal.nodenet.node_agent", "entry": "modules.node_agent", "sha256": archive_sha256(),
                "kept": kept_code.KEEP, **({"archive": archive_as_text()} if sends else {})}
-    result = host.run_module(run_code, {REQUEST: request, "state_dir": "/nonexistent/kept",
+    result = host.run_module(_run_code, {REQUEST: request, "state_dir": "/nonexistent/kept",
                                         "agent_sha256": archive_sha256()}, check=True)
     assert result.get(NEEDS_ARCHIVE) or result["path"] == "/nonexistent/kept/agent/nodenet.pyz", result
     return NEEDS_ARCHIVE not in result

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.system.system_change import system_changes_in
-from ansible_collections.metal.nodenet.plugins.modules import calico_masq, persist_rules
+from ansible_collections.metal.nodenet.plugins.modules import _persist_rules, calico_masq
 from support.drivers.calico import MASQ
 from support.fakes.programs import running
 from support.harness.agent import Agent
@@ -20,7 +20,7 @@ from support.samples.guarded import NEW, OLD, run
 
 
 def persist(agent: Agent, **arguments: Any) -> dict[str, Any]:
-    result = agent.node.module(module=persist_rules, state_dir=str(agent.folder), agent=str(agent.sent),
+    result = agent.node.module(module=_persist_rules, state_dir=str(agent.folder), agent=str(agent.sent),
                                agent_sha256=agent.sha256, units="never", **{"leave_to_owner": True, **arguments})
     assert not result.get("failed"), result["msg"]
     return result

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains, prepare_node
+from ansible_collections.metal.nodenet.plugins.modules import _prepare_node, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
@@ -76,7 +76,7 @@ def prepares(one: Node, folder: Path, **own: Any) -> bool:
               "prerequisites_sysctl_file": str(folder / "sysctl.conf"),
               "prerequisites_modules_file": str(folder / "modules.conf")}
     arguments = prepare_arguments({}, Variables(values, Templar(None, variables=values)), of_role=True)
-    result = one.run_module(prepare_node, arguments, False)
+    result = one.run_module(_prepare_node, arguments, False)
     assert not result.get("failed"), result["msg"]
     return bool(result["changed"])
 

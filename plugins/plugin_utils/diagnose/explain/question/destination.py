@@ -82,7 +82,7 @@ class Lookup(NamedTuple):
     source: Source
     items: Sequence[Any]
     nodes: Mapping[str, Node]
-    #: The options of ``explain_step``.
+    #: The options of ``_explain_step``.
     frontend: str
     via: str
     #: Receives what was assumed.

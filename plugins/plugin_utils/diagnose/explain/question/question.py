@@ -101,7 +101,7 @@ class Question(NamedTuple):
 
 def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "",
             notes: Sequence[str] = (), mappings_of: MappingsOf | None = None) -> Question:
-    """Return the question for the options of ``explain_step``. Raises ``ValueError``.
+    """Return the question for the options of ``_explain_step``. Raises ``ValueError``.
 
     With ``mappings_of``, the caller must run a ``RuleSearch`` if the destination awaits one.
     """

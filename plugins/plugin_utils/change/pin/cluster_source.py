@@ -1,21 +1,30 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The filter ``metal.nodenet.cluster_source``."""
+"""Selects where a playbook reads the cluster: in files, in variables, from the API, or in the snapshot of a plan."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
-from ..plugin_utils.common.runtime.templating import as_literal
-from ..plugin_utils.common.variables.kubespray import is_kubespray, kubespray_api
-from .read_plan import read_plan
+from ansible.errors import AnsibleError
+
+from ....module_utils.stored.format import StateError
+from ...common.runtime.templating import as_literal
+from ...common.variables.kubespray import is_kubespray, kubespray_api
+from .plan_file import read_plan
 
 
 def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the options of ``cluster_snapshot`` that select the source; none if there is no source."""
+    """Return the options of ``cluster_snapshot`` that select the source; none if there is no source.
+
+    The source is ``file``, ``objects`` or ``api``. Without them it is ``inventory``, the source of the inventory
+    plugin. If ``groups`` are those of kubespray, the last choice is the API, with a kubeconfig in ``inventory_dir``.
+    If ``plan`` is the path of a plan, its snapshot in the directory ``snapshots`` replaces the source and ``select``.
+    Each key can be missing or null.
+    """
     source = {name: given[name] for name in ("file", "objects", "api") if given.get(name) is not None}
     if "objects" in source:
         source["objects"] = as_literal(source["objects"])
@@ -30,7 +39,10 @@ def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _planned_snapshot(plan: str, snapshots: str) -> str:
-    name = f"cluster-{read_plan(plan)['sha256']}.json.gz"
+    try:
+        name = f"cluster-{read_plan(plan)['snapshot'].get('sha256') or ''}.json.gz"
+    except StateError as error:
+        raise AnsibleError(str(error)) from None
     beside = os.path.join(os.path.dirname(plan), "snapshots", name)
     return beside if os.path.isfile(beside) else os.path.join(snapshots, name)
 
@@ -39,11 +51,3 @@ def _paths(value: Any) -> list[str]:
     if not isinstance(value, str):
         return list(value)
     return [value] if os.path.exists(os.path.expanduser(value)) else value.split(",")
-
-
-class FilterModule:
-    """The class that Ansible loads."""
-
-    def filters(self) -> dict[str, Callable[..., Any]]:
-        """Return the filters by name."""
-        return {"cluster_source": cluster_source}

@@ -1,13 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The filter ``route_localnet`` decides like kube-proxy."""
+"""The sysctl ``route_localnet`` is needed exactly where kube-proxy enables it."""
 
 from __future__ import annotations
 
 import pytest
-from ansible.errors import AnsibleFilterError
-from ansible_collections.metal.nodenet.plugins.filter.route_localnet import route_localnet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.route_localnet import needs_route_localnet
 
 
 @pytest.mark.parametrize(("layout", "addresses", "localhost", "expected"), [
@@ -33,7 +32,7 @@ from ansible_collections.metal.nodenet.plugins.filter.route_localnet import rout
     ("1.24", ["192.0.2.0/24", "::/0"], True, True),
 ])
 def test_result(layout: str, addresses: list[str], localhost: bool, expected: bool) -> None:
-    assert route_localnet(layout, addresses, localhost) is expected
+    assert needs_route_localnet(layout, addresses, localhost) is expected
 
 
 @pytest.mark.parametrize(("layout", "addresses", "value"), [
@@ -41,5 +40,5 @@ def test_result(layout: str, addresses: list[str], localhost: bool, expected: bo
     ("1.36", ["192.0.2.1"], "192.0.2.1"),
 ])
 def test_invalid_input_is_reported(layout: str, addresses: list[str], value: str) -> None:
-    with pytest.raises(AnsibleFilterError, match=value):
-        route_localnet(layout, addresses)
+    with pytest.raises(ValueError, match=value):
+        needs_route_localnet(layout, addresses, True)
