@@ -33,8 +33,8 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/unit/plugin_utils/test_repository.py  tests/unit/plugin_utils/test_rollback_runs.py
         tests/unit/plugin_utils/test_tags.py  tests/unit/plugin_utils/report/test_window.py
         tests/unit/plugin_utils/proposal/*  tests/conformance/felix/test_proposals.py
-        tests/conformance/felix/test_previewed_manifests.py  tests/upgrade/test_planned_input.py
-        tests/upgrade/test_snapshot_3.py  tests/unit/plugin_utils/test_accepted_names.py
+        tests/conformance/felix/test_previewed_manifests.py  tests/unit/plugin_utils/test_planned_input.py
+        tests/unit/plugin_utils/test_accepted_names.py
         tests/unit/plugin_utils/test_pinned_window.py  tests/unit/plugin_utils/test_variables_of_all_hosts.py
         tests/unit/plugin_utils/test_rollback_after_failure.py
     """),

@@ -181,8 +181,7 @@ def current_formats(folder):
     found[formats.OWN_TRIALS.name].update(keys(formats.OWN_TRIALS.stamp(own.as_data())))
     found[formats.OWN_TRIALS.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (
         TrialSet, EntryTargets, type(entry.expectation), ExpectedTrial, TrialTarget, Tally))
-    value = value_of_plan({**json.loads((folder / ".nodenet/plan.json").read_text()), "pins": {}, "hosts": {},
-                           "verdict": {"harms": [{"subject": "shop/web", "hosts": ["node1"]}]}})
+    value = value_of_plan({**json.loads((folder / ".nodenet/plan.json").read_text()), "pins": {}, "hosts": {}})
     found[formats.PLAN.name].update(keys(end_state_pins([HostItem("sysctl", "", "", "")], 0), ".pinned"))
     found[formats.PLAN.name].add(f"kinds of items: {', '.join(ItemKind)}")
     found[formats.PLAN_VALUE.name].update(keys(content_of(value)))

@@ -13,14 +13,14 @@ import time
 import zipfile
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import with_markers
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import is_planned_input, read_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.enforce import EnforcedPlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import read_plan, snapshot_path
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from support.harness.agent import Agent
-from support.harness.commits import cached_collections, run_release
+from support.harness.commits import PREVIOUS_RELEASE, cached_collections, run_release
 from support.harness.node import node
 from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
@@ -206,26 +206,31 @@ def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
     assert "nat-cali-nat-outgoing" in old.node.exec("nft", "list", "table", "ip", "calico")
 
 
+@pytest.mark.parametrize("release", ALL)
+def test_a_plan_opens_but_pins_no_run(release):
+    folder = RELEASES / release / "controller"
+    path = str(folder / "plan.json")
+    stored, plan = json.loads((folder / "plan.json").read_text()), read_plan(path)
+    assert all(plan[key] == stored[key] for key in stored.keys() - {"plan_format", "snapshot", "losses"})
+    assert load_items(snapshot_path(plan, path))
+    with pytest.raises(StateError, match=f"made by version {stored['versions']['metal.nodenet']} .* Review again"):
+        EnforcedPlan(path, current_endpoints=False)
+
+
 @pytest.mark.sampled(every=4)
-def test_a_plan_accepts_only_its_input(old):
-    folder = old.fleet.folder
-    # Snapshots before format 3 have no markers, so a new marker is no other input.
-    has_markers = old.fleet.read(".nodenet/plan.json")["snapshot"].get("format", 1) >= 3
-    for number in (2, 3):
-        items = with_markers(reduce_objects(objects(number)["items"]), [] if has_markers else ["WorkloadEndpoint"])
-        (folder / "now.json.gz").write_bytes(compress_items(items))
-        plan = read_plan(str(folder / ".nodenet/plan.json"))
-        assert is_planned_input(plan, str(folder / "now.json.gz")) == (number == 3)
-    assert SnapshotFolder(str(folder / ".nodenet/snapshots")).last_services() == {"default/web0"}
+def test_the_services_of_the_last_snapshot_are_known(old):
+    assert SnapshotFolder(str(old.fleet.folder / ".nodenet/snapshots")).last_services() == {"default/web0"}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "planned_input"), [("e3e5924", False), *((name, True) for name in ALL)],
-                         indirect=["old"])
-def test_a_plan_is_applied(old, planned_input):
-    """The test above compares a new snapshot with the plans of all releases, so one play does that here."""
+@pytest.mark.parametrize(("old", "planned_input"), [("e3e5924", False), (PREVIOUS_RELEASE, True)], indirect=["old"])
+def test_a_run_with_an_old_plan_stops_until_it_is_reviewed_again(old, planned_input):
     old.guard("rolled_back", "run-3")
-    old.fleet.playbook("apply", nodenet_plan=".nodenet/plan.json", nodenet_planned_input=planned_input).ok()
+    pin = {"nodenet_plan": ".nodenet/plan.json", "nodenet_planned_input": planned_input}
+    old.fleet.playbook("apply", **pin).failed("Review again with this version")
+    old.check_has(2)
+    old.fleet.playbook("plan").ok()
+    old.fleet.playbook("apply", **pin).ok()
     old.check_has(3)
 
 

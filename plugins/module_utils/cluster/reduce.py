@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import gzip
+import io
 import json
 import re
 from collections.abc import Iterable
@@ -22,9 +23,6 @@ _names_kind = re.compile(rf"""kind["']?\s*:\s*["']?{PROXY_CONFIG_KIND}""").searc
 _OF_SERVER = ("uid", "resourceVersion")
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6
-#: The tenth byte of a gzip file names the operating system. Python's choice depends on its version and platform, but
-#: the hash of the file identifies the objects. Python 3.11 and 3.12 on Linux write this value.
-_GZIP_UNIX = b"\x03"
 #: Other networks also have a kind IPPool, in another API.
 _CALICO_KINDS = ("ClusterInformation", "FelixConfiguration", "IPPool")
 
@@ -64,14 +62,12 @@ def is_unchecked_port(endpoint_slice: Any, port: Any) -> bool:
 
 def compress_items(items: list[Any]) -> bytes:
     """Return a ``v1`` List of the items as JSON with gzip. Equal items give equal bytes."""
-    return compress_document(CLUSTER_SNAPSHOT.stamp({"apiVersion": "v1", "kind": "List", "items": items}))
-
-
-def compress_document(document: dict[str, Any]) -> bytes:
-    """Return the bytes of a cluster snapshot of any version."""
-    text = json.dumps(document, separators=(",", ":"), sort_keys=True, allow_nan=False)
-    data = gzip.compress(text.encode(), _GZIP_LEVEL, mtime=0)
-    return data[:9] + _GZIP_UNIX + data[10:]
+    document = CLUSTER_SNAPSHOT.stamp({"apiVersion": "v1", "kind": "List", "items": items})
+    compressed = io.BytesIO()
+    # The header that gzip.compress writes depends on the platform and on the version of Python.
+    with gzip.GzipFile(fileobj=compressed, mode="wb", compresslevel=_GZIP_LEVEL, mtime=0) as file:
+        file.write(json.dumps(document, separators=(",", ":"), sort_keys=True, allow_nan=False).encode())
+    return compressed.getvalue()
 
 
 def is_proxy_config(item: Any) -> bool:

@@ -39,7 +39,7 @@ def _with_losses_by_host(old: Content) -> Content:
     with suppress(AttributeError, TypeError):
         losses = {host: [text for effects in modules.values() for texts in effects.values() for text in texts]
                   for host, modules in losses.items()}
-    return {**old, "losses": losses, "losses_in_old_words": True, "pins": {}}
+    return {**old, "losses": losses, "pins": {}}
 
 
 # The state directory of a node.
@@ -91,20 +91,21 @@ RUNTIME_RECORD = Format("runtime record", [dict])
 CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict, dict], key="nodenet_format")
 
 # Only on the controller.
-#: Version 3 adds ``losses``. An older plan counts as one that has shown none.
+#: A plan of any version can be read, but a run is pinned only to one of its own release.
+#: Version 3 adds ``losses``.
 #: Version 4 adds ``changes``, and has other words for the connections in ``losses``.
-#: Version 5 has one list of keys for each host in ``losses``, and all kinds of losses.
-#: It also adds ``pins``. An older plan pins no variable of the window, and no option.
-#: Version 6 adds ``storage`` to the pinned variables. An older plan does not pin it.
-#: Version 7 adds ``verdict.accept``, and ``followed`` to the pins. In an older plan, no module is followed.
-#: Version 8 adds ``expectations``, and ``node_expect`` to the pinned variables. An older plan pins none.
-#: Version 9 adds ``older`` to the pins. An older plan has shown no older objects.
-#: Version 10 adds ``play`` to the pins, and pins ``node_probe_expectations``. An older plan has neither.
-#: Version 11 adds ``host`` to the pins, and ``host_changes`` to the groups. An older plan pins no change of the host.
-#: Version 12 adds ``calico`` to the pins. An older plan pins all objects, also for a host without Services.
-#: Version 13 has ``end_states`` instead of ``host`` in the pins, and adds ``input``. An older plan keeps ``host``.
+#: Version 5 has one list of keys for each host in ``losses``, and all kinds of losses. It also adds ``pins``.
+#: Version 6 adds ``storage`` to the pinned variables.
+#: Version 7 adds ``verdict.accept``, and ``followed`` to the pins.
+#: Version 8 adds ``expectations``, and ``node_expect`` to the pinned variables.
+#: Version 9 adds ``older`` to the pins.
+#: Version 10 adds ``play`` to the pins, and pins ``node_probe_expectations``.
+#: Version 11 adds ``host`` to the pins, and ``host_changes`` to the groups.
+#: Version 12 adds ``calico`` to the pins.
+#: Version 13 has ``end_states`` instead of ``host`` in the pins, and adds ``input``.
+#: Version 14 adds ``snapshot.objects_sha256``.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
-                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict], key="plan_format")
+                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict, dict], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")
@@ -129,7 +130,8 @@ UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
 #: The statistic ``nodenet_review_plan``. The plan in it has its own version.
-PLAN_VALUE = Format("plan as a value")
+#: Version 2 adds ``versions`` and ``snapshot.objects_sha256`` to that plan, and leaves out its verdict.
+PLAN_VALUE = Format("plan as a value", [dict])
 POD_NAMES = Format("pod names")
 #: Version 2 has the node of each address, the names of Nodes, the Pods without an own address, the owners, and
 #: the namespaces that are left out.

@@ -10,8 +10,6 @@ The values in this file describe those forms, so they must not follow later chan
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-
 from .format import Content
 
 _MARKER_KINDS = {"chain": "exists", "filled": "has rules", "rule": "has rule"}
@@ -61,18 +59,3 @@ def follow_options(old: Content) -> Content:
 def plan(old: Content) -> Content:
     """Convert a plan.json, which identifies its input by the checksum of a cluster snapshot of version 1."""
     return {**old, "snapshot": {**old["snapshot"], "format": 1}}
-
-
-def cluster_snapshots(items: Sequence[Content]) -> Iterator[Content]:
-    """Yield the snapshot that each form has for the objects of a current snapshot."""
-    second = [item for item in items if item["kind"] != "ServiceCIDR"]
-    first = [_without_node_info(item) for item in second
-             if item["kind"] not in ("ClusterInformation", "ConfigMap", "FelixConfiguration")]
-    for form in (second, first):
-        yield {"apiVersion": "v1", "kind": "List", "items": form}
-
-
-def _without_node_info(item: Content) -> Content:
-    if item["kind"] != "Node" or not isinstance(item.get("status"), dict):
-        return item
-    return {**item, "status": {key: value for key, value in item["status"].items() if key != "nodeInfo"}}

@@ -37,7 +37,7 @@ _pasted = re.compile(rf"[^/]*?({_PREFIX}[\w\s-]*)[\\\"'`,\]}}\s]*").fullmatch
 #: No file has a longer name.
 _LONGEST_NAME = 255
 #: The parts of a plan that a pin compares.
-_PINNED = ("plan_format", "created", "hosts", "losses", "pins", "review")
+_PINNED = ("plan_format", "versions", "created", "hosts", "losses", "pins", "review")
 
 
 def value_of_plan(plan: Mapping[str, Any]) -> str:
@@ -45,9 +45,7 @@ def value_of_plan(plan: Mapping[str, Any]) -> str:
     if plan["failed"] or "preview" in plan:
         return INCOMPLETE
     pinned = {**{key: plan[key] for key in _PINNED if key in plan},
-              "snapshot": {key: plan["snapshot"][key] for key in ("sha256", "format")},
-              "verdict": {"harms": [{key: harm[key] for key in ("subject", "hosts")}
-                                    for harm in plan["verdict"]["harms"]]}}
+              "snapshot": {key: plan["snapshot"].get(key) for key in ("sha256", "objects_sha256", "format")}}
     data = json.dumps(PLAN_VALUE.stamp({"plan": pinned}), separators=(",", ":")).encode()
     value = _PREFIX + base64.urlsafe_b64encode(zlib.compress(data, 9)).decode().rstrip("=")
     return value if len(value) <= MOST_CHARACTERS else TOO_LARGE

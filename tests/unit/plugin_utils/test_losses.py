@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import PLAN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import (
     ShownLosses,
     loss_keys,
@@ -36,13 +35,3 @@ def traffic(*services, losses=None, complete=True, **fields):
     (traffic("a", complete=False), False, ["not all connections were compared (too many destinations)"])])
 def test_only_listed_losses_count_as_shown(now, is_as_planned, expected):
     assert list(ShownLosses(loss_keys(traffic("a"))).unshown(now, is_as_planned)) == expected
-
-
-@pytest.mark.parametrize(("is_as_planned", "expected"), [(True, ["b"]), (False, ["", "b"])])
-def test_an_older_plan_has_shown_what_it_lists_and_a_range_under_another_name(is_as_planned, expected):
-    listed = ["10.96.0.0/12, 203.0.113.0/24 from other hosts", "a tcp 10.96.0.1:80 from anywhere"]
-    plan = PLAN.read({"plan_format": 4, "losses": {"node1": {"kube_nat_chains": {"rejected": listed}}}}, "plan.json")
-    shown = ShownLosses(plan["losses"]["node1"], plan["losses_in_old_words"])
-    assert list(shown.unshown(traffic("", "a", "b"), is_as_planned)) == expected
-    # Such a plan stored no other losses, and its release accepted them.
-    assert not list(shown.unshown(traffic("b", effects=["untranslated"]), is_as_planned))

@@ -182,9 +182,8 @@ def test_a_host_that_the_plan_lacks_is_refused(plan):
     assert window(plan).node_problem("node3", RESULTS, modules()).startswith(f"this node is not in {plan}")
 
 
-def test_an_older_plan_pins_only_changes(plan):
-    old = {key: value for key, value in json.loads(plan.read_text()).items() if key != "pins"}
-    plan.write_text(json.dumps({**old, "plan_format": 4}))
+def test_a_plan_without_pins_pins_only_changes(plan):
+    plan.write_text(json.dumps({**json.loads(plan.read_text()), "pins": {}}))
     unguarded = window(plan, nodenet_commit_confirm=False, node_probe_expectations=False, nodenet_strict=False)
     assert not unguarded.node_problem("node1", {**RESULTS, "calico_host_ips": {}}, modules())
     results = {name: RESULTS[name] for name in MODULES if name != "floating_ip"}

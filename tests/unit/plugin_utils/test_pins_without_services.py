@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -38,15 +37,6 @@ def test_only_a_host_with_services_needs_the_planned_objects(tmp_path: Path) -> 
     plan = enforced(saved_plan(tmp_path, "calico_masq"))
     assert not plan.pins_objects("node1") and plan.pins_objects("unplanned")
     assert enforced(saved_plan(tmp_path, "kube_nat_chains", "calico_masq")).pins_objects("node1")
-
-
-def test_a_plan_of_format_11_pins_all_objects(tmp_path: Path) -> None:
-    path = saved_plan(tmp_path, "calico_masq")
-    older = {**json.loads(path.read_text()), "plan_format": 11}
-    del older["pins"]["calico"]
-    path.write_text(json.dumps(older))
-    assert enforced(path).pins_objects("node1")
-    assert enforced(path).node_problem("node1", {"calico_masq": {**PLANNED, "plan_sha256": "other"}}, MODULES)
 
 
 @pytest.mark.parametrize(("result", "problem"), [

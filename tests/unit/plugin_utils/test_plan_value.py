@@ -30,8 +30,8 @@ def test_the_value_is_one_word_with_all_that_the_file_pins():
     value = value_of_plan(json.loads(PATH.read_text()))
     assert re.fullmatch(r"nodenet-plan:[\w-]+", value)
     read, stored = (read_plan(path) for path in (given_value("nodenet_plan", value), str(PATH)))
-    assert all(read[key] == stored[key] for key in ("hosts", "losses", "pins", "created"))
-    assert read["snapshot"] == {key: stored["snapshot"][key] for key in ("sha256", "format")}
+    assert all(read[key] == stored[key] for key in ("hosts", "losses", "pins", "created", "versions"))
+    assert read["snapshot"] == {key: stored["snapshot"].get(key) for key in ("sha256", "objects_sha256", "format")}
 
 
 def test_300_nodes_on_which_all_modules_differ_fit():

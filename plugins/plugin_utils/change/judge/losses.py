@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.trace.compare.effects import STOPS
 from ...common.report.traffic import PLAN, Change, Traffic, add_traffic, read_traffic
 
 Result = Mapping[str, Any]
@@ -43,12 +42,6 @@ class ShownLosses(NamedTuple):
     """The losses of one node in a plan."""
 
     keys: Collection[str]
-    #: Whether the plan is in a format before 5. Its keys are then the texts of dropped and rejected connections.
-    is_old: bool = False
-    #: Whether it is in a format before 6, which has only the first losses of a node.
-    is_shortened: bool = False
-    #: The subjects of its harms; None before format 6. The keys of formats before 8 also have floating IPs that move.
-    subjects: Collection[str] | None = None
     #: Whether other losses are refused without a gate.
     is_strict: bool = False
 
@@ -57,22 +50,14 @@ class ShownLosses(NamedTuple):
 
         ``is_as_planned``: the rules change exactly as in the plan, which then has said what its list leaves out.
         """
-        has_said_more = self.is_shortened and self.keys and is_as_planned
-        changes = traffic.changes if has_said_more else traffic.known_changes
-        yield from (change.text for change in changes
-                    if change.after_move_of(movable).is_loss and not self.has(change, is_as_planned))
+        yield from (change.text for change in traffic.known_changes
+                    if change.after_move_of(movable).is_loss and not self.has(change))
         if not (self.keys and is_as_planned):
             yield from _unknown_losses(traffic)
 
-    def has(self, change: Change, is_as_planned: bool = False) -> bool:
+    def has(self, change: Change) -> bool:
         """Return whether the plan has shown these lost connections."""
-        if not self.is_old:
-            return all(key in self.keys for key in _keys(change))
-        change = change.for_keys
-        text = " ".join(filter(None, (change.service, change.protocol, change.destination, "from", change.source)))
-        # Releases differ in their names for the connections to a range.
-        may_have_other_name = bool(self.keys) and is_as_planned and not change.service
-        return STOPS.isdisjoint(change.effects) or text in self.keys or may_have_other_name
+        return all(key in self.keys for key in _keys(change))
 
 
 def _unknown_losses(traffic: Traffic) -> Sequence[str]:

@@ -359,9 +359,6 @@ def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> li
 def _is_shown(harm: Harm, evidence: HostEvidence) -> bool:
     if evidence.shown is None or not harm.subject:
         return True
-    subjects = evidence.shown.subjects
-    if harm.subject in evidence.floating_ips and subjects is not None and harm.subject not in subjects:
-        return False
     if harm.connections:
         return all(evidence.shown.has(change) for change in harm.connections)
     return harm.key in evidence.shown.keys

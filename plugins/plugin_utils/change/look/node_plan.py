@@ -12,8 +12,6 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleError
 
-from ....module_utils.system.end_state import ItemKind
-from ....module_utils.system.system_change import AGENT
 from ...common.report.groups import module_result
 from ...common.report.results import OUTLOOK, recordable
 from ..judge.gate import Gate
@@ -113,12 +111,7 @@ def _system_problem(modules: NodeModules, plan: EnforcedPlan) -> str:
     record, use = modules.record, modules.use_of_node
     if use is None:
         return ""
-    # The review of an older release could not show a kernel module that a package brings, or the agent of this one.
-    unseen = {AGENT, *(f"{item.kind} {item.name}" for item in record.end_state
-                       if item.kind == ItemKind.KERNEL_MODULE and not item.is_required)}
-    problem = (plan.end_state_problem(modules.host, use, record.end_state, partial(present_values, modules))
-               or plan.unshown_changes(modules.host, (change for change in record.system_changes
-                                                      if change.title not in unseen)))
+    problem = plan.end_state_problem(modules.host, use, record.end_state, partial(present_values, modules))
     return problem + plan.about_play(modules.host) if problem and not modules.IS_ROLE else problem
 
 

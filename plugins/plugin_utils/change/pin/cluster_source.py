@@ -14,7 +14,7 @@ from ansible.errors import AnsibleError
 from ....module_utils.stored.format import StateError
 from ...common.runtime.templating import as_literal
 from ...common.variables.kubespray import is_kubespray, kubespray_api
-from .plan_file import read_plan
+from .plan_file import read_pinned_plan
 
 
 def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -40,7 +40,7 @@ def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
 
 def _planned_snapshot(plan: str, snapshots: str) -> str:
     try:
-        name = f"cluster-{read_plan(plan)['snapshot'].get('sha256') or ''}.json.gz"
+        name = f"cluster-{read_pinned_plan(plan, plan)['snapshot'].get('sha256') or ''}.json.gz"
     except StateError as error:
         raise AnsibleError(str(error)) from None
     beside = os.path.join(os.path.dirname(plan), "snapshots", name)

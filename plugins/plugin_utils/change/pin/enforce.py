@@ -18,12 +18,9 @@ from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.messages import first_names
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
 from ....module_utils.stored.format import StateError
-from ....module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ....module_utils.system.end_state import HostItem
-from ....module_utils.system.system_change import SystemChange
 from ...common.cluster.file import load_items
 from ...common.plan_value import name_of_plan
-from ...common.report.system_lines import system_lines
 from ...common.report.values import first_of
 from ...common.variables.protections import PROTECTING, protects_less
 from ...common.variables.settings import KUBE_PROXY, Options
@@ -35,8 +32,8 @@ from .end_state import END_STATES, ReadItems, other_end_state
 from .module_changes import unreviewed
 from .objects import fixed_part, other_objects, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
-from .plan_file import PLAN_AGAIN, is_planned_input, read_plan, snapshot_path
-from .stale import about_version, stale_cause
+from .plan_file import PLAN_AGAIN, is_planned_input, read_pinned_plan, snapshot_path
+from .stale import stale_cause
 from .window_settings import WindowSettings
 
 _Results = Mapping[str, Mapping[str, Any]]
@@ -65,7 +62,7 @@ class EnforcedPlan:
         if path in ReviewStore.read().replaced_plans:
             raise StateError(f"nodenet_plan: this run has replaced {name} with a new review, because an earlier play "
                              "was not pinned. Read that review, and pass it with -e nodenet_plan")
-        self._name, self._plan = name_of_plan(name), read_plan(path)
+        self._name, self._plan = name_of_plan(name), read_pinned_plan(path, name)
         self._plan["snapshot"]["path"] = snapshot_path(self._plan, path)
         self._review = self._plan.get("review") if current_endpoints else None
         if current_endpoints and not self._review:
@@ -102,8 +99,7 @@ class EnforcedPlan:
     def _changed_objects(self, path: str) -> str:
         """Return the objects that differ; empty if the snapshot of the plan is gone."""
         paths = [str(self._plan["snapshot"].get("path")), path]
-        # An older release has kept fewer fields.
-        if self._plan["snapshot"].get("format") == CLUSTER_SNAPSHOT.version and all(map(os.path.isfile, paths)):
+        if all(map(os.path.isfile, paths)):
             with suppress(ClusterFileError, StateError, OSError):
                 old, new = map(load_items, paths)
                 fixed = unreviewed_objects(fixed_part(old, MODULE_ORDER), fixed_part(new, MODULE_ORDER))
@@ -151,15 +147,6 @@ class EnforcedPlan:
         pinned = self._pinned(END_STATES, host)
         return first_of(other_end_state(pinned, use, items, read), "; ") if pinned else ""
 
-    def unshown_changes(self, host: str, changes: Iterable[SystemChange]) -> str:
-        """Compare the changes besides the rules with a plan of format 11 or 12, which has only their names."""
-        shown = self._pinned("host", host)
-        # A kind without a name stands for packages that were unknown.
-        lines = system_lines(change for change in changes
-                             if shown is not None and change.title not in shown and change.kind not in shown)
-        texts = first_of(map(": ".join, lines), "; ")
-        return texts and f"the plan did not show these changes of the host: {texts}"
-
     def _older_objects(self, host: str, results: _Results) -> Iterator[str]:
         shown = self._pinned("older", host) or {}
         titles = {title for module, result in results.items() for title, state in result.get(OLDER_OBJECTS, {}).items()
@@ -176,7 +163,7 @@ class EnforcedPlan:
         if is_role and (own := [parts[name] for name in results if name in parts]):
             # Another role of the playbook writes the other modules.
             hashes = {name: planned for name, planned in hashes.items() if parts.get(name) in own}
-        # An older release may lack a module, and its plan has pinned only changes.
+        # A plan that plan_report has made of a user's own tasks pins only changes.
         is_pinned = bool(self._review) or self._pinned("options", host) is not None
         for name in {**hashes, **results}:
             has_changes = hashes.get(name) or results.get(name, {}).get("plan_sha256")
@@ -206,7 +193,7 @@ class EnforcedPlan:
             if current and not causes:
                 detected = dict(mapping_in(self._pinned("input", host) or {}, module).get("detected", ()))
                 cause = stale_cause(self._has_same_input(host, module, result, modules), detected, result)
-                yield f"{module}: {cause}{about_version(self._plan)}"
+                yield f"{module}: {cause}"
 
     def _has_same_input(self, host: str, module: str, result: Mapping[str, Any],
                         modules: CheckedModules) -> bool | None:
@@ -278,10 +265,7 @@ class EnforcedPlan:
 
     def shown_losses(self, host: str) -> ShownLosses:
         """Return the losses that the plan has shown for a host."""
-        verdict = self._plan.get("verdict")
-        subjects = verdict and [harm["subject"] for harm in verdict["harms"] if host in harm["hosts"]]
-        return ShownLosses(frozenset(self._plan["losses"].get(host, ())), bool(self._plan.get("losses_in_old_words")),
-                           is_shortened=not verdict, subjects=subjects)
+        return ShownLosses(frozenset(self._plan["losses"].get(host, ())))
 
     def loss_problem(self, host: str, results: _Results, outlook: Mapping[str, Any] | None) -> str:
         """Compare the losses that the modules would cause together with those that the plan has shown."""

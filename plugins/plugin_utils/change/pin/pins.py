@@ -99,7 +99,7 @@ def stored_pins(by_host: Mapping[str, Pins]) -> dict[str, list[dict[str, Any]]]:
 
 
 def pinned_part(pins: Mapping[str, Any], part: str, host: str) -> dict[str, Any] | None:
-    """Return one part of a host's pins; None if the plan has none, as those of older releases."""
+    """Return one part of a host's pins; None if the plan has none, as one that ``plan_report`` has made."""
     return next((group["pinned"] for group in pins.get(part, ()) if host in group["hosts"]), None)
 
 

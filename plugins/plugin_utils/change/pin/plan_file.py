@@ -12,26 +12,29 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ....module_utils.cluster.reduce import compress_document
+from ....module_utils.cluster.lenient import mapping_in
 from ....module_utils.messages import short_repr
-from ....module_utils.stored import version_1
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
+from ...common.cluster.compared_fields import pinned_fields
 from ...common.cluster.file import load_items
-from ...common.cluster.old_versions import as_version
 from ...common.files import sha256_of, write_private
+from ...common.plan_value import name_of_plan
+from ...common.report.write import collection_version, tool_versions
 from .end_state import END_STATES, has_end_states
 
 PLAN_AGAIN = "make a new plan and review it"
 #: The parts of ``review``, which only a plan for current endpoints has.
 _REVIEW = {"objects": dict, "target_ports": dict, "modules": list, "hosts": dict, "changes": dict}
-#: The tenth byte of a gzip file, as Python writes it on Linux, on macOS, and from version 3.13 on.
-_GZIP_SYSTEMS = (3, 19, 255)
 
 
 def write_plan(path: str, content: Mapping[str, Any]) -> dict[str, Any]:
     """Write a plan, and return what the file has. Raises ``OSError``."""
-    plan = PLAN.stamp({**content, "snapshot": {**content["snapshot"], "format": CLUSTER_SNAPSHOT.version}})
+    path_of_snapshot = content["snapshot"].get("path")
+    # The user of plan_report can describe a snapshot whose file is gone.
+    objects = _objects_sha256(path_of_snapshot) if path_of_snapshot and os.path.isfile(path_of_snapshot) else None
+    snapshot = {**content["snapshot"], "objects_sha256": objects, "format": CLUSTER_SNAPSHOT.version}
+    plan = PLAN.stamp({"versions": tool_versions(), **content, "snapshot": snapshot})
     write_private(path, (json.dumps(plan, indent=1) + "\n").encode())
     return plan
 
@@ -63,6 +66,20 @@ def read_plan(path: str) -> dict[str, Any]:
     return plan
 
 
+def read_pinned_plan(path: str, name: str) -> dict[str, Any]:
+    """Return the plan that a run is pinned to. ``name``: its path as the user wrote it.
+
+    Raises ``StateError``, also if another release has made it. That release may render and judge differently.
+    """
+    plan = read_plan(path)
+    version = mapping_in(plan, "versions").get("metal.nodenet")
+    if version != collection_version():
+        maker = f"version {version}" if version else "an earlier version"
+        raise StateError(f"nodenet_plan: {name_of_plan(name)} was made by {maker} of metal.nodenet, but this is "
+                         f"version {collection_version()}. Review again with this version, and pass the new plan")
+    return plan
+
+
 def snapshot_path(plan: Mapping[str, Any], path: str) -> str:
     """Return the snapshot of the plan in ``path``: the one beside it, because its folder can have moved."""
     planned = str(plan["snapshot"].get("path"))
@@ -81,38 +98,14 @@ def _is_group_of_pins(group: Any) -> bool:
 
 
 def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
-    """Return whether a plan was made from the objects in a snapshot. ``snapshot``: its path, empty for none.
-
-    A plan has only the checksum of its snapshot. For an older plan, this builds the snapshot as that release did.
-    """
-    planned = plan["snapshot"].get("sha256")
-    if not planned or not snapshot:
-        return not planned and not snapshot
-    version = plan["snapshot"].get("format")
-    if version not in (1, 2, 3, 4) and _has_same_rules(str(plan["snapshot"].get("path")), planned, snapshot):
-        return True
-    if version not in (1, 2, 3, 4, 5, 6):
-        return _has_checksum(Path(snapshot).read_bytes(), planned)
-    items = as_version(version, load_items(snapshot))
-    documents = version_1.cluster_snapshots(items) if version == 1 else [
-        {CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List", "items": items}]
-    return any(_has_checksum(compress_document(document), planned) for document in documents)
+    """Return whether a plan was made from the objects in a snapshot. ``snapshot``: its path, empty for none."""
+    planned = plan["snapshot"]
+    if not planned.get("sha256") or not snapshot:
+        return not planned.get("sha256") and not snapshot
+    # An equal file need not be parsed.
+    return bool(planned["sha256"] == sha256_of(snapshot) or planned.get("objects_sha256") == _objects_sha256(snapshot))
 
 
-def _has_checksum(content: bytes, sha256: str) -> bool:
-    """Return whether a snapshot has this checksum, or would have it if another controller had compressed it."""
-    variants = (content[:9] + bytes([system]) + content[10:] for system in _GZIP_SYSTEMS)
-    return any(hashlib.sha256(variant).hexdigest() == sha256 for variant in (content, *variants))
-
-
-def _has_same_rules(planned_path: str, sha256: str, snapshot: str) -> bool:
-    """Return whether the plan's snapshot still exists, and differs from another only in what no rule depends on."""
-    return os.path.isfile(planned_path) and sha256_of(planned_path) == sha256 and (
-        _without_status(planned_path) == _without_status(snapshot))
-
-
-def _without_status(snapshot: str) -> list[Any]:
-    """Return the objects without conditions of Nodes, blocks of pools and BGP sessions. No rule depends on them."""
-    return [{**item, "status": {**item["status"], "conditions": None}}
-            if item["kind"] == "Node" and isinstance(item.get("status"), dict) else item
-            for item in as_version(5, load_items(snapshot)) if item["kind"] != "BlockAffinity"]
+def _objects_sha256(snapshot: str) -> str:
+    """Return the checksum of what a plan pins of a snapshot. It does not depend on how the file is compressed."""
+    return hashlib.sha256(json.dumps(pinned_fields(load_items(snapshot)), sort_keys=True).encode()).hexdigest()

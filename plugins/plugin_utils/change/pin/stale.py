@@ -11,11 +11,9 @@ from datetime import datetime
 from typing import Any
 
 from ....module_utils.agent.commit_confirm import guard, history, later_changes
-from ....module_utils.cluster.lenient import mapping_in
 from ....module_utils.messages import first_names
 from ...common.report.results import error_of
 from ...common.report.values import changed_fields, first_of
-from ...common.report.write import collection_version
 from .pins import detected_values
 
 #: What a run that is not confirmed has done, by its outcome in the history of a node.
@@ -42,14 +40,6 @@ def stale_cause(has_same_input: bool | None, planned_detected: Mapping[str, Any]
     names = [name for kind in (result.get("differences") or {}).values() if isinstance(kind, Mapping)
              for name in kind["names"]]
     return f"{cause}. The run would now change {first_names(names)}" if names else cause
-
-
-def about_version(plan: Mapping[str, Any]) -> str:
-    """Return what to add to that cause if another version of the collection has made the plan."""
-    version = mapping_in(plan, "versions").get("metal.nodenet")
-    if version in (None, collection_version()):
-        return ""
-    return f". Or the cause is that version {version} of the collection has made the plan, and gives other rules"
 
 
 def other_writes(status: Mapping[str, Any], created: Any) -> str:

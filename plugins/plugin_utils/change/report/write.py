@@ -19,7 +19,7 @@ from ...common.plan_value import INSTEAD, TOO_LARGE, value_of_plan
 from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.output import print_report, show
 from ...common.report.results import results_folder
-from ...common.report.write import about_report, page_line, tool_versions, write_junit, write_page
+from ...common.report.write import about_report, page_line, write_junit, write_page
 from ...common.runtime.awx import is_awx_job, passes_on_statistics
 from ...common.selection.same_machines import same_machine_warnings
 from ..pin.objects import fixed_part
@@ -157,7 +157,7 @@ def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
     plan = write_plan(json_path, {
         "created": about["created"],
         "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
-        "versions": tool_versions(), **plan_data(fleet), **more})
+        **plan_data(fleet), **more})
     note_plan(value := value_of_plan(plan))
     if value == TOO_LARGE and passes_on_statistics():
         Display().warning(INSTEAD)

@@ -28,8 +28,8 @@ from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
 from ..runtime.private_names import find_file, loader_of
 from ..runtime.vault import decrypted, use_vault_passwords
+from .compared_fields import agreeing_fields
 from .file import load_items, no_garbage_collection, parse_documents
-from .old_versions import as_version
 from .selection import title
 from .workload_fields import ROUTING_RESOURCES, WORKLOAD_RESOURCES, kind_of
 
@@ -180,8 +180,8 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
         if not kind_of(item) and identity[1] not in WARNED_KINDS and (
                 identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]])):
             continue
-        # The later fields are for the diagnosis. No rule depends on them, and some change often.
-        content = as_version(3, reduce_items([item]))
+        # The other fields are for the diagnosis. No rule depends on them, and some change often.
+        content = agreeing_fields(reduce_items([item]))
         first_path, first_content = seen.setdefault(identity, (path, content))
         if first_path == path:
             yield item

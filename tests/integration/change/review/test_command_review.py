@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import codecs
-import json
 import re
 import shlex
 from contextlib import ExitStack
@@ -178,9 +177,8 @@ def test_a_reviewed_move_accepts_no_loss_of_the_address(site):
     site.review().ok()
     plan = site.fleet.read(PLAN)
     assert lost and plan["losses"] == {}
-    (site.folder / "older.json").write_text(json.dumps({**plan, "plan_format": 7, "losses": lost}))
     unshown = f"The plan did not show these losses of {ADDRESS}"
-    assert site.is_refused(unshown, "--limit=node1", nodenet_plan="older.json", nodenet_accept="*", **GATE)
+    assert site.is_refused(unshown, "--limit=node1", nodenet_plan=PLAN, nodenet_accept="*", **GATE)
     site.way, strict = "apply", {"nodenet_plan": PLAN, "nodenet_strict": True, "nodenet_serial": 1}
     assert site.is_refused(unshown, "--limit=node1", **strict)
     assert "now on no node" not in site.write(**strict).failed("old node").stdout

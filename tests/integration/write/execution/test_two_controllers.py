@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import zlib
 
 import pytest
 from support.harness.fleet import Fleet, cluster
@@ -41,7 +40,3 @@ def test_another_python_changes_nothing(nft_node, tmp_path, system):
     done = subprocess.run([sys.executable, script, "-i", "inventory.yml", "site.yml"], cwd=tmp_path, text=True,
                           stdin=subprocess.DEVNULL, capture_output=True, check=True, timeout=100)
     assert "changed=0" in done.stdout
-    # These are the bytes that earlier releases wrote with Python 3.11 on Linux, so an upgrade changes nothing there.
-    [stored] = [path.read_bytes() for path in (fleet.state_dir("node1") / "cache").glob("*.json.gz")]
-    assert stored[:10] == bytes.fromhex("1f8b0800000000000003")
-    assert stored[10:] == zlib.compress(zlib.decompress(stored, wbits=31), 6, wbits=31)[10:]

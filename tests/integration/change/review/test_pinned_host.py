@@ -1,20 +1,18 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A pinned run repairs a sysctl that an earlier task resets, as in 0.11.0. Plans of older releases pin as before."""
+"""A pinned run repairs a sysctl that an earlier task resets."""
 
 from __future__ import annotations
 
 import json
 
 import pytest
-from support.harness.commits import run_release
 from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 
 pytestmark = [pytest.mark.slow, pytest.mark.play]
 
-RELEASE_0_11, RELEASE_0_12 = "e9595892", "9a0e7121"
 PLAN = "reports/review.json"
 
 
@@ -34,16 +32,10 @@ class HardenedSite:
         self.services += 1
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], self.services, ["node1"]))
 
-    def run_release(self, release, *options):
-        run_release(release, self.fleet.folder, "site.yml", *options).ok()
-
-    def write_first_service(self, release=""):
-        """Write one Service, and add another to the export. No release reads the files of a later one."""
+    def write_first_service(self):
+        """Write one Service, and add another to the export."""
         self.add_service()
-        if release:
-            self.run_release(release)
-        else:
-            self.fleet.run("site.yml").ok()
+        self.fleet.run("site.yml").ok()
         self.add_service()
 
     def has_services_and_forwards(self):
@@ -66,25 +58,3 @@ def test_a_pinned_run_repairs_what_a_hardening_task_has_reset(site):
     assert site.has_services_and_forwards()
     assert "net.ipv4.ip_forward" in (site.fleet.folder / "reports/result.md").read_text()
     assert any("ip_forward: 0" in line for line in site.fleet.read("reports/result.json")["host_changes"])
-
-
-@pytest.mark.parametrize("is_upgraded", [False, True], ids=["written by 0.11.0", "written after an upgrade"])
-def test_so_does_one_with_a_plan_of_0_11(site, is_upgraded):
-    site.write_first_service(RELEASE_0_11)
-    site.run_release(RELEASE_0_11, "--check")
-    assert site.fleet.read(PLAN)["plan_format"] == 10
-    if is_upgraded:
-        site.fleet.run("site.yml", nodenet_plan=PLAN).ok()
-    else:
-        site.run_release(RELEASE_0_11, "-e", f"nodenet_plan={PLAN}")
-    assert site.has_services_and_forwards()
-
-
-def test_a_plan_of_0_12_allows_only_the_changes_that_it_names(site):
-    site.write_first_service(RELEASE_0_12)
-    site.run_release(RELEASE_0_12, "--check")
-    site.fleet.run("site.yml", nodenet_plan=PLAN).failed("did not show these changes of the host: sysctl")
-    # This review has the sysctl, because the refused run has left it off.
-    site.run_release(RELEASE_0_12, "--check")
-    site.fleet.run("site.yml", nodenet_plan=PLAN).ok()
-    assert site.has_services_and_forwards()
