@@ -5,12 +5,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 from itertools import chain
 
 import pytest
 from live.life.life import Life, shortened
 from live.life.steps import parse
+from live.life.world import commands_in
 
 STEPS = """
 begin way=guarded 'followed=["node2"]'
@@ -45,3 +47,11 @@ def test_a_short_life(tmp_path):
 
 def test_a_shortened_life_keeps_only_the_steps_that_its_failure_needs():
     assert shortened(list(range(16)), lambda steps: {3, 11} <= set(steps)) == [0, 3, 11, 15]
+
+
+def test_a_command_in_the_json_of_a_task_is_taken_as_its_reader_would_type_it():
+    command = """ansible-playbook -i inventory.yml -e '{"ansible_port": 22}' metal.nodenet.rollback"""
+    result = {"msg": f"To undo that run:\n  {command}\nNo node was changed.", "changed": False}
+    output = [f"To undo this run: {command}  ", f"fatal: [node1]: FAILED! => {json.dumps(result)}",
+              f"ok: [node1] => {json.dumps(result, indent=4)}"]
+    assert list(commands_in("\n".join(output))) == [command] * 3

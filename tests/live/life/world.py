@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import resource
 import time
@@ -62,6 +63,18 @@ def demand(condition, promise, evidence):
 def some(attempts):
     names = [f"{each.host} to {each.service} {each.destination} port {each.port}" for each in sorted(attempts)]
     return f"{len(names)} connections, such as {'; '.join(names[::1 + len(names) // 4])}"
+
+
+def commands_in(output):
+    """Yield the commands in the output of a run. Each ends with its line, or with its line in a JSON string."""
+    for line in output.splitlines():
+        # Ansible prints the result of a task as JSON, in one line or in several.
+        if re.match(r'\s*"|\w+: \[.*=> \{', line):
+            for string in re.findall(r'"(?:[^"\\]|\\.)*"', line):
+                if "ansible-playbook" in string:
+                    yield from commands_in(json.loads(string))
+        else:
+            yield from re.findall(r"\bansible-playbook -.*metal\.nodenet\..*", line.rstrip())
 
 
 def eventually(check):
@@ -139,7 +152,7 @@ class World:
         for host in proxied.keys() & self.model.proxied if pod == self.model.pod else ():
             changed = set(proxied[host]) ^ set(self.machines[host].service_rules())
             demand(not changed, 9, f"{len(changed)} rules of {host} differ, such as {min(changed, default='')}")
-        for text in re.findall(r"(?m)\bansible-playbook -.*metal\.nodenet\..*?(?= *$)", run.text):
+        for text in commands_in(run.text):
             if text not in (printed.text for printed in self.printed):
                 self.printed.append(Printed(text, playbook, options))
         return run
