@@ -26,7 +26,8 @@ def options_before(module: ModuleDefinition[ModuleOptions], detection: Detection
     """Return the old values of the options that a run changes; None if they are unknown. Call this before it writes.
 
     With them, the rollback of a handover need not restore old endpoints.
-    Rules do not show each option. So the values count only if they give the node's rules, apart from endpoints.
+    Rules do not show each option. So the values count only if they give the node's rules, apart from endpoints
+    and from the Services that have changed since kube-proxy has ended.
     """
     if not any(plans):
         return {}
@@ -39,9 +40,23 @@ def options_before(module: ModuleDefinition[ModuleOptions], detection: Detection
                                             check_mode=True)
         planned, check = _plan(module, params, detection, context)
         changes = module.review(replace(detection, params=params), check, planned.plans)["changes"]
+        if changes and not _are_edits_of_services(changes, params, detection.objects):
+            return None
     except (NetfilterError, ValueError):
         return None
-    return None if changes else old
+    return old
+
+
+def _are_edits_of_services(changes: Sequence[Sequence[str]], params: ModuleOptions,
+                           objects: Sequence[Any] | None) -> bool:
+    # Importing these at the top would make each Calico module load kube-proxy's code.
+    from ..kube_proxy.arguments import ProxyParams
+    from ..kube_proxy.module import cluster_for
+    from ..kube_proxy.review.edited_services import are_edits_of_services
+    from ..kube_proxy.review.outline import Change
+
+    return isinstance(params, ProxyParams) and are_edits_of_services(
+        list(map(Change._make, changes)), cluster_for(params, objects, []))
 
 
 def has_other_objects(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,

@@ -82,6 +82,47 @@ def test_the_rollback_of_a_handover_undoes_an_option_that_the_old_rules_do_not_s
     assert site.agent.status()["applied"] or "Start kube-proxy" in str(result["warnings"])
 
 
+def other_service(name, number, port=80, **spec):
+    """Return a load balancer for some clients, and its endpoints."""
+    return [service(name, clusterIP=f"10.96.0.{number}", lb=[f"198.51.100.{number}"],
+                    ports=[{"name": "http", "port": port, "nodePort": 30000 + number}],
+                    loadBalancerSourceRanges=["203.0.113.0/24"], **spec),
+            endpoint_slice(f"10.244.2.{number}", name=name, service_name=name)]
+
+
+def hand_over_late(site, after, **options):
+    """Add the objects ``after`` to the cluster, hand the node over, and roll back. Return the result of that."""
+    site.api.put(*after)
+    site.agent.armed()
+    site.run(guard="run-1", **options)
+    site.move(12)
+    return site.agent.guard("rolled_back", "run-1")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("old", "new"), [pytest.param("iptables", "nftables", marks=pytest.mark.ci),
+                                          ("nftables", "iptables"), ("nftables", "nftables")])
+def test_the_rollback_of_a_handover_keeps_the_endpoints_if_services_have_changed_since_kube_proxy(make_site, old, new):
+    site = make_site(is_handover=True, mode=old, exported=[*other_service("deleted", 21), *other_service("edited", 22)])
+    assert "10.96.0.21" in site.rules()
+    after = [*other_service("edited", 22, port=81), *other_service("created", 23, externalIPs=["198.51.100.99"])]
+    result = hand_over_late(site, after, mode=new, masquerade_bit=12)
+    assert (result["restored"], result["warnings"]) == (
+        ["options of kube_nat_chains with the present objects", "last-applied configuration of kube_nat_chains"], [])
+    assert (site.pods(), site.mark(), "table ip kube-proxy" in site.rules()) == ([12], [14], old == "nftables")
+    assert [address in site.rules() for address in ("10.96.0.21", "10.96.0.23")] == [False, True]
+    site.move(13)
+
+
+@pytest.mark.slow
+def test_a_changed_service_does_not_hide_a_limit_that_the_rollback_of_a_handover_must_undo(make_site):
+    before, after = (other_service("edited", 22, port, externalIPs=["198.51.100.99"]) for port in (80, 81))
+    site = make_site(is_handover=True, exported=before)
+    result = hand_over_late(site, after, allowed_external_ips=["192.0.2.0/24"])
+    assert "198.51.100.99" in site.rules()
+    assert "Start kube-proxy" in str(result["warnings"])
+
+
 @pytest.mark.slow
 def test_an_outdated_follower_leaves_the_objects_of_the_controller_until_it_gets_changes_again(make_site):
     site = make_site()

@@ -30,14 +30,15 @@ EXPORT = [NODE, BALANCER, pod(10)]
 class Site:
     """A node that follows a cluster whose pod has moved since the export."""
 
-    def __init__(self, stack, agent, is_handover=False, sync_period=30, **options):
+    def __init__(self, stack, agent, is_handover=False, sync_period=30, exported=(), **options):
+        """``exported``: further objects that the export and the first rules have, but the cluster does not."""
         self.agent, self.node, self.stack = agent, agent.node, stack
         self.node.add_interface("eth1", [f"{SECOND}/24"])
         folder = agent.folder.parent
         self.api = stack.enter_context(cluster_api(self.node, folder / "pki"))
         self.api.replace(EXPORT)
         self.export = folder / "export.json"
-        self.export.write_text(json.dumps({"kind": "List", "items": EXPORT}))
+        self.export.write_text(json.dumps({"kind": "List", "items": [*EXPORT, *exported]}))
         self.run(remember=not is_handover, **options)
         write_options(agent, folder / "pki", sync_period=sync_period)
         self.program = stack.enter_context(follower(agent))

@@ -72,6 +72,11 @@ class Change(NamedTuple):
         """Whether the line describes a frontend instead of a rule."""
         return self.line.startswith(_FRONTEND)
 
+    @property
+    def address(self) -> str:
+        """The address of a frontend, which is ``node`` for a node port, or the first word of an element of a set."""
+        return self.line.removeprefix(f"{_FRONTEND} ").removeprefix(f"set {self.subject}: ").partition(" ")[0]
+
 
 def changes_of(outline: Outline) -> Iterator[Change]:
     """Yield the changes that moving endpoints do not cause."""
