@@ -11,6 +11,11 @@ breaking_changes:
     before it writes. Write the plans that you have reviewed before you upgrade, or review again afterwards.
   - Input - the checksum of a cluster snapshot changes once, because the file has another gzip header. So the first run
     after the upgrade reports a new stored configuration. The rules stay the same.
+  - Change windows - no module writes under a guard whose agent cannot read the stored formats of this version. Confirm
+    such a run or roll it back first. Its rollback still works.
+  - Change windows - the option ``--wait`` of the agent's command ``roll-back`` is removed. Use ``--deadline``.
+  - Follow - if you upgrade from a version before 0.9.0, run ``metal.nodenet.follow`` while the API is reachable, and
+    before the next write.
 bugfixes:
   - Roles (review) - a plan that is passed without its snapshot, as in AWX, stays valid if only the conditions of Nodes
     have changed, or if another controller compresses the same objects differently.

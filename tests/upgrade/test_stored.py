@@ -102,7 +102,7 @@ def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
 @pytest.mark.slow
 def test_an_expired_guard_and_the_confirmed_run_are_rolled_back_by_their_names(old):
     old.edit("state/guard/armed.json", deadline=time.time() - 1)
-    old.agent.ok("roll-back", "--run", "run-3", "--wait")
+    old.agent.run_timer("run-3")
     old.check_has(2)
     assert old.agent.guard("rolled_back", "run-2", undo_confirmed=True)["changed"]
     old.check_has(1)
@@ -180,21 +180,15 @@ def test_an_interrupted_rollback_is_finished(old):
 @FIRST
 def test_roll_back_waits_for_the_deadline(old):
     old.edit("state/guard/armed.json", deadline=time.time() + 2)
-    assert "not confirmed until" in old.agent.ok("roll-back", "--run", "run-3", "--wait")
+    assert "not confirmed until" in old.agent.run_timer("run-3")
     old.check_has(2)
 
 
 @FIRST
-def test_a_guard_that_knows_no_nftables_does_not_allow_that_mode(old):
-    assert "cannot roll back mode nftables" in old.module(objects(3), guard="run-3", mode="nftables")["msg"]
-    old.check_has(3)
-
-
-@pytest.mark.sampled(every=3)
-@FIRST_THREE
-def test_a_guard_of_a_release_does_not_allow_calico_in_nftables(old):
-    result = old.module(objects(3), module=calico_masq, guard="run-3", dataplane="nftables")
-    assert "cannot roll back the tables calico" in result["msg"]
+@pytest.mark.parametrize("options", [{}, {"mode": "nftables"}, {"module": calico_masq, "dataplane": "nftables"}])
+def test_no_module_writes_under_the_guard_of_an_agent_with_older_formats(old, options):
+    old.edit("state/guard/armed.json", agent=str(old.install_old_agent().rename(old.fleet.folder / "older.pyz")))
+    assert "an older release armed it" in old.module(objects(1), guard="run-3", **options)["msg"]
     old.check_has(3)
 
 

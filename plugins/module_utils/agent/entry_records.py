@@ -10,14 +10,9 @@ rules. A node without a record, as after a reboot, has the entries of its last-a
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any
 
 from ..runtime_files import read_runtime_file, write_runtime_file
-from ..state_dir import StateDir
-from ..stored.format import StateError
-from .commit_confirm import guard, history
-from .installed_agent import reads_current_formats
 
 Record = Mapping[str, Any]
 
@@ -36,27 +31,9 @@ def write_records(records: Mapping[str, Record]) -> None:
         write_runtime_file(f"entries-{module}", record)
 
 
-def record_entries(state_dir: StateDir, module: str, record: Record, is_stored: bool) -> None:
+def record_entries(module: str, record: Record, is_stored: bool) -> None:
     """Write the record of a run.
 
     ``is_stored``: the node has a last-applied configuration. A record without families then says that it is outdated.
     """
-    with suppress(StateError):
-        armed = guard.read_armed(state_dir)
-        # The agent of an older release restores no record, so ``is_rolled_back`` must find out what it did.
-        if armed is not None and not reads_current_formats(armed.agent):
-            record = {**record, "params": {**record["params"], "guard": armed.run_id}}
     write_records({module: record if record["families"] or is_stored else {}})
-
-
-def is_rolled_back(state_dir: StateDir, record: Record) -> bool:
-    """Return whether an older release has, or may have, rolled back the run of a record and left the record."""
-    params = record.get("params")
-    run_id = params.get("guard") if isinstance(params, dict) else None
-    if run_id is None:
-        return False
-    try:
-        outcomes = {run["run_id"]: run["outcome"] for run in history.as_result(state_dir)}
-    except StateError:
-        return True
-    return outcomes.get(run_id) == guard.ROLLED_BACK

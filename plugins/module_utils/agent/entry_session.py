@@ -16,7 +16,7 @@ from ..reconcile.states import ModuleOptions
 from ..runtime_files import one_at_a_time
 from ..state_dir import StateDir
 from .earlier_runs import last_configuration
-from .entry_records import is_rolled_back, read_record
+from .entry_records import read_record
 from .lock import WAIT
 from .session import run_session
 
@@ -27,12 +27,6 @@ def run_entry_session(module: ModuleDefinition[ModuleOptions], params: ModuleOpt
                objects: Sequence[Any] | None) -> Detection[ModuleOptions]:
         # The session holds the lock of the state directory now.
         state_dir, record = StateDir(options.state_dir), read_record(module.name)
-        if is_rolled_back(state_dir, record):
-            record = {}
-            if not options.exclusive:
-                run_context.warnings.append(
-                    "exclusive: an older release has rolled back the last run of this module. Earlier entries are "
-                    "lost if neither the rules nor the last-applied configuration have them. Add those again")
         stored = last_configuration(state_dir, module.name, options.guard is not None)
         return module.detect(options, run_context, earlier._replace(record=record, stored=stored.params or {}), objects)
 

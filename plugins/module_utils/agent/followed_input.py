@@ -27,7 +27,7 @@ from .commit_confirm.guard import configurations_in_force
 from .follow.followed import FollowedObjects, has_unsaved_objects, objects_for
 from .follow.resources import follows_cluster, names_pods, needed_resources
 from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
-from .installed_agent import agent_path, check_agent, reads_current_formats
+from .installed_agent import agent_path
 from .last_applied import Configuration, cluster_copy
 from .lock import locked
 
@@ -93,25 +93,14 @@ def unfollowed_names(task: ModuleOptions, detected: ModuleOptions, followed: Fol
     return [warning] if warning else []
 
 
-def wait_for_follower(state_dir: StateDir, module: str, may_write: bool) -> None:
-    """Wait for a follower that is starting. Call this without the lock, which the follower may need.
-
-    Raises ``OutdatedAgentError`` if the run may write, and the follower is of a release that shares no objects.
-    """
+def wait_for_follower(state_dir: StateDir, module: str) -> None:
+    """Wait for a follower that is starting. Call this without the lock, which the follower may need."""
     start = time.monotonic()
     while (state := ask_follower(module, with_objects=False).state) in (FollowerState.LOADING, FollowerState.SILENT):
         waited = time.monotonic() - start
-        if state == FollowerState.SILENT and _has_older_follower(state_dir):
-            if may_write:
-                check_agent(state_dir)
-            return
         if waited > _LOADING_TIME or (state == FollowerState.SILENT and not _may_be_starting(state_dir, waited)):
             return
         time.sleep(_RETRY_SECONDS)
-
-
-def _has_older_follower(state_dir: StateDir) -> bool:
-    return is_running(FOLLOW) and not reads_current_formats(agent_path(state_dir))
 
 
 def _may_be_starting(state_dir: StateDir, waited: float) -> bool:
@@ -134,16 +123,15 @@ def followed_input(state_dir: StateDir, module: str, read_at: float | None) -> F
     if answer.state == FollowerState.UNFOLLOWED:
         return FollowedInput()
     present = next((applied for applied in configurations_in_force(state_dir) if applied.module == module), None)
-    is_older = answer.state == FollowerState.SILENT and _has_older_follower(state_dir)
-    if present is None or not follows_cluster(present) or is_older:
-        return FollowedInput(warning=f"nodenet-follow {_problem(state_dir, answer)}. {_CONSEQUENCE}")
+    if present is None or not follows_cluster(present):
+        return FollowedInput(warning=f"nodenet-follow {_problem(answer)}. {_CONSEQUENCE}")
     return _newest_objects(state_dir, present, answer, read_at)
 
 
 def _newest_objects(state_dir: StateDir, present: Configuration, answer: FollowerAnswer,
                     read_at: float | None) -> FollowedInput:
     """Return the input for a module that the follower updates, while that has no current objects."""
-    problem = f"nodenet-follow {_problem(state_dir, answer)}"
+    problem = f"nodenet-follow {_problem(answer)}"
     saved, unsaved = FollowedObjects(state_dir, lambda _warning: None), read_runtime_file(FOLLOW_UNSAVED)
     if read_at and read_at > (unsaved.get("time") or saved.changed_at()):
         return FollowedInput(warning=f"{problem}. So this run uses the objects that it has read from the API")
@@ -171,14 +159,11 @@ def _stored_objects(present: Configuration) -> dict[str, list[Any]]:
             for resource in needed_resources([present])}
 
 
-def _problem(state_dir: StateDir, answer: FollowerAnswer) -> str:
+def _problem(answer: FollowerAnswer) -> str:
     if answer.state == FollowerState.OUTDATED:
         return f"has outdated objects ({answer.reason})"
     if answer.state == FollowerState.LOADING:
         return f"has not loaded the cluster within {_LOADING_TIME:g} seconds"
-    if _has_older_follower(state_dir):
-        return ("is of an older release, which shares no objects. A run that writes upgrades it first, and so does "
-                "metal.nodenet.follow")
     return "does not answer" if is_running(FOLLOW) else "is stopped"
 
 
@@ -189,7 +174,7 @@ def input_for_check(state_dir: StateDir, module: str, node: NodeState, read_at: 
     """
     fact = f"followed input of {module}"
     if fact not in node.facts:
-        wait_for_follower(state_dir, module, may_write=False)
+        wait_for_follower(state_dir, module)
         with locked(state_dir, holder=None):
             node.facts[fact] = followed = followed_input(state_dir, module, read_at)
             for family in node.families() if followed.objects else ():

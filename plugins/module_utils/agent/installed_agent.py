@@ -26,7 +26,7 @@ def agent_path(state_dir: StateDir) -> str:
     return state_dir.file(AGENT, "nodenet.pyz")
 
 
-def formats_of(path: str) -> dict[str, int]:
+def _formats_of(path: str) -> dict[str, int]:
     """Return the version of each format that the agent in a file reads. Empty if the file does not tell."""
     try:
         with zipfile.ZipFile(path) as archive:
@@ -37,7 +37,7 @@ def formats_of(path: str) -> dict[str, int]:
 
 def reads_current_formats(path: str) -> bool:
     """Return True if the agent in a file reads all formats that this release writes."""
-    known = formats_of(path)
+    known = _formats_of(path)
     return all(known.get(name, 0) >= version for name, version in AGENT_FORMATS.items())
 
 

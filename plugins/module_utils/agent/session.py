@@ -26,7 +26,6 @@ from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions, RunOptions
 from ..state_dir import PENDING, StateDir
 from ..stored.format import StateError
-from ..stored.formats import LAST_APPLIED
 from . import last_applied
 from .commit_confirm import guard, later_changes, left_rules, writes
 from .commit_confirm.confirm import finish_confirmation
@@ -44,7 +43,7 @@ from .followed_input import (
 )
 from .healing.markers import find_markers
 from .healing.place_recorder import PlaceRecorder
-from .installed_agent import check_agent, formats_of, reads_current_formats
+from .installed_agent import check_agent, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
 from .last_versions import last_stamp, older_on_node, record_stamp, source_of_entries
@@ -74,7 +73,7 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
     if has_follower and options.check_mode:
         followed = input_for_check(state_dir, module.name, context.node, params.cluster_read_at)
     elif has_follower:
-        wait_for_follower(state_dir, module.name, context.may_write)
+        wait_for_follower(state_dir, module.name)
     with _lock(state_dir, options, module.name):
         if not options.check_mode:
             finish_confirmation(state_dir)
@@ -341,8 +340,7 @@ class _Session:
         """Tell the guard which options the rules had, so that a rollback need not restore old endpoints."""
         armed = guard.read_armed(self._state_dir)
         new = last_applied.read(self._state_dir, PENDING, self._module.name)
-        # The agent of an older release could no longer read the snapshot.
-        if armed is None or new is None or new.params is None or not reads_current_formats(armed.agent):
+        if armed is None or new is None or new.params is None:
             return
         # This loads the code of all modules.
         from .commit_confirm.snapshot import note_taken_over
@@ -359,7 +357,7 @@ class _Session:
         if self._followed_objects is None:
             record_stamp(task)
         if detection.record:
-            record_entries(self._state_dir, stored.module, detection.record(), stored.params is not None)
+            record_entries(stored.module, detection.record(), stored.params is not None)
 
     def _store(self) -> bool:
         """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
@@ -392,18 +390,13 @@ def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[Mod
     armed = guard.read_armed(state_dir)
     if armed is None:
         return
-
-    def lacks(key: str) -> bool:
-        return not (state_dir.read_json(*guard.SNAPSHOT) or {}).get(key)
-
-    older = f"an older release armed the guard of run {armed.run_id}"
-    if module.absent_part and (found.table or CALICO_TABLE in context.node.table_names()) and lacks("calico"):
-        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {CALICO_TABLE}, because an older "
-                   "release armed it, or nft could not read them")
-    elif found.table and not reads_current_formats(armed.agent) and lacks("nftables"):
-        problem = f"{older}, and cannot roll back mode nftables"
-    elif context.options.remember and 0 < formats_of(armed.agent).get(LAST_APPLIED.name, 0) < LAST_APPLIED.version:
-        problem = f"{older}, and would not roll back after this release has stored a configuration"
+    has_calico_table = module.absent_part and (found.table or CALICO_TABLE in context.node.table_names())
+    if not reads_current_formats(armed.agent):
+        problem = (f"the guard of run {armed.run_id} cannot roll back what this release writes, because an older "
+                   "release armed it, or its agent is damaged")
+    elif has_calico_table and not (state_dir.read_json(*guard.SNAPSHOT) or {}).get("calico"):
+        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {CALICO_TABLE}, because nft could "
+                   "not read them")
     else:
         return
     raise StateError(f"guard: {problem}. Confirm that run or roll it back, then arm a new guard.")

@@ -19,7 +19,6 @@ import contextlib
 import json
 import os
 import sys
-import time
 from collections.abc import Sequence
 
 from ..messages import printable
@@ -59,7 +58,6 @@ def _parser() -> argparse.ArgumentParser:
     roll_back.add_argument("--run", required=True, help="the run id")
     roll_back.add_argument("--deadline", type=float, metavar="TIME",
                            help="wait until then, unless the run is confirmed; in seconds since 1970")
-    roll_back.add_argument("--wait", action="store_true", help="the same with the deadline of the run's guard")
     roll_back.add_argument("--if-broken", action="store_true",
                            help="only if the run has broken a connection that has worked before it")
     trace = commands.add_parser("trace", help="print the rules that a packet meets, and where it arrives")
@@ -132,11 +130,6 @@ def _run(options: argparse.Namespace) -> bool:
     if options.command == "roll-back":
         from ..agent.commit_confirm.rollback import roll_back_unattended
 
-        if options.wait and options.deadline is None:
-            from ..agent.commit_confirm.guard import read_armed
-
-            armed = read_armed(state_dir)
-            options.deadline = armed.deadline if armed else time.time()
         return roll_back_unattended(state_dir, options.run, log, options.deadline)
     if options.command == "follow":
         from ..agent.follow.follow import follow

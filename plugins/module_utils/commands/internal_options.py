@@ -4,7 +4,7 @@
 """The options of the rule modules that only the collection sets.
 
 They travel in the one option ``internal``, so that ``ansible-doc`` does not list them. Everywhere else, each is an
-option of its own. So the action plugin still accepts their names from a task.
+option of its own.
 """
 
 from __future__ import annotations

@@ -78,9 +78,6 @@ def _record(selectors: Sequence[FlowSelector], interrupted: bool) -> None:
 def _to_json(selector: FlowSelector) -> dict[str, Any]:
     fields = {**selector._asdict(), **{name: sorted(getattr(selector, name)) for name in _SETS}}
     del fields["masquerading"], fields["released_addresses"]
-    if not selector.untranslated:
-        # The node agent can be of a release that does not know this field.
-        del fields["untranslated"]
     return fields
 
 

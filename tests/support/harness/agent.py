@@ -72,6 +72,11 @@ class Agent:
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stderr
 
+    def run_timer(self, run_id: str = "run-1", environment: Mapping[str, str] | None = None) -> str:
+        """Run the command of the armed guard's timer, which waits for the deadline, and return its output."""
+        deadline = json.loads((self.folder / "guard/armed.json").read_text())["deadline"]
+        return self.ok("roll-back", "--run", run_id, "--deadline", repr(deadline), environment=environment)
+
     def status(self) -> dict[str, Any]:
         """Return the output of the command ``status``."""
         found: dict[str, Any] = json.loads(self.run("status").stdout)

@@ -56,16 +56,6 @@ def run_release(commit: str, folder: Path, *arguments: str) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
-def agent_of(commit: str) -> bytes:
-    """Return the archive of the node agent of a commit."""
-    _require(commit)
-    program = ("import sys; sys.path.insert(0, sys.argv[1]); "
-               "from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive; "
-               "assert agent_archive.__file__.startswith(sys.argv[1]); "
-               "sys.stdout.buffer.write(agent_archive.agent_archive()[0])")
-    return subprocess.check_output([sys.executable, "-I", "-c", program, cached_collections(commit)])
-
-
 def _require(commit: str) -> None:
     if subprocess.call(["git", "-C", _TOP, "cat-file", "-e", commit], stderr=subprocess.DEVNULL):
         pytest.skip(f"this clone lacks the commit {commit}")

@@ -17,7 +17,7 @@ from ..lock import LockedError, locked
 
 def remaining_endpoints(state_dir: StateDir, services: Sequence[str]) -> dict[str, list[str]] | None:
     """Return those that are neither deleted nor terminating; None if no follower has current objects."""
-    wait_for_follower(state_dir, SERVICE_MODULE, may_write=False)
+    wait_for_follower(state_dir, SERVICE_MODULE)
     try:
         # The follower answers with the objects of its last update, so one that is running must end first.
         with locked(state_dir, holder=None):

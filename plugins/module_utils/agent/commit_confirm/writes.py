@@ -89,12 +89,10 @@ def begin(state_dir: StateDir, run: RunWrites, kept: Collection[str]) -> None:
 
 
 def note_module(state_dir: StateDir, module: str, kind: str, takeover: bool) -> None:
-    """Note what a module of the armed run is about to write. Call this before ``guard.note_written``."""
+    """Note what a module of the armed run is about to write."""
     if run := _of_armed(state_dir):
-        # A module of an earlier release notes only its name.
-        earlier = run.modules.get(module, RULES if module in _written(state_dir) else kind)
         takeovers = sorted({*run.takeovers, module}) if takeover else run.takeovers
-        most = max(earlier, kind, key=_ORDER.index)
+        most = max(run.modules.get(module, kind), kind, key=_ORDER.index)
         _replace(state_dir, run._replace(modules={**run.modules, module: most}, takeovers=takeovers))
 
 

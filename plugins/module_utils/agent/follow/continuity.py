@@ -9,11 +9,9 @@ because the restored rules lead to pods that have ended.
 
 from __future__ import annotations
 
-import os
 import time
 
-from ...runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, runtime_path, write_runtime_file
-from ...state_dir import FOLLOW
+from ...runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, write_runtime_file
 
 _RECORD = "follow-continuity"
 #: Seconds without a follower after which the rules count as abandoned.
@@ -23,14 +21,11 @@ _LONGEST_GAP = 300.0
 class Continuity:
     """Create this at the start of a process, before it writes its status."""
 
-    def __init__(self, sync_period: float, saved_at: float) -> None:
-        """``saved_at``: when the followed objects were saved, in seconds since 1970."""
+    def __init__(self, sync_period: float) -> None:
         # A process that was killed has left its status, which it writes once in each period.
         ended_at = max(read_runtime_file(FOLLOW_STOPPED).get("time", 0),
                        read_runtime_file(FOLLOW_STATUS).get("updated", 0) + sync_period)
-        # Earlier releases have no record. They save only objects of the API, and create the lock once after a boot.
-        has_saved_since_boot = saved_at >= os.path.getmtime(runtime_path(FOLLOW))
-        had_kept_up = read_runtime_file(_RECORD).get("has_kept_up", has_saved_since_boot)
+        had_kept_up = read_runtime_file(_RECORD).get("has_kept_up")
         self._write(bool(had_kept_up) and time.time() - ended_at < _LONGEST_GAP)
 
     def note(self, has_kept_up: bool) -> None:

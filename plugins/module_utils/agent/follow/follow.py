@@ -90,7 +90,7 @@ class _Follower:
         self._state_dir, self._options, self._log = state_dir, options, log
         self._store = Store(options.max_service_loss_percent, log, options.loss_confirmation_period)
         self._followed = FollowedObjects(state_dir, log)
-        self._continuity = Continuity(options.sync_period, self._followed.changed_at())
+        self._continuity = Continuity(options.sync_period)
         self._in_force = ObjectsInForce(self._store)
         self._program = os.path.realpath(sys.argv[0])
         self._watches = Watches(self._store, self._followed, options.access, log)

@@ -68,7 +68,7 @@ def test_the_tables_of_felix_are_restored_and_its_rules_are_never_written(agent,
     else:
         armed = agent.state.read_json("guard", "armed.json")
         agent.state.write_json({**armed, "deadline": 1}, "guard", "armed.json")
-        assert "not confirmed until" in agent.ok("roll-back", "--run", "run-1", "--wait")
+        assert "not confirmed until" in agent.run_timer()
     assert blocks(agent.node) == before
     assert foreign_blocks(agent.node) == foreign
     assert agent.status()["applied"] == []

@@ -135,7 +135,7 @@ def test_a_guard_leaves_the_rules_of_a_program_that_has_started(nft_agent, tmp_p
         elif how == "timer":
             armed = agent.state.read_json("guard", "armed.json")
             agent.state.write_json({**armed, "deadline": armed["since"]}, "guard", "armed.json")
-            said = agent.ok("roll-back", "--run", "run-1", "--wait")
+            said = agent.run_timer()
         else:
             said = agent.run("restore").stderr
     status = agent.status()

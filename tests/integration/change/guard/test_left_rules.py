@@ -5,14 +5,11 @@
 
 from __future__ import annotations
 
-import subprocess
-
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import history
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, kube_nat_chains
 from support.drivers.calico import FLOATING, MASQ, everything
 from support.fakes.programs import running
-from support.harness.commits import PREVIOUS_RELEASE, agent_of
 from support.samples.builders import endpoint_slice
 from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
 
@@ -62,7 +59,7 @@ def by_controller(agent):
 def by_timer(agent):
     armed = agent.state.read_json("guard", "armed.json")
     agent.state.write_json({**armed, "deadline": armed["since"]}, "guard", "armed.json")
-    agent.ok("roll-back", "--run", "run-1", "--wait")
+    agent.run_timer()
 
 
 @pytest.mark.sampled(every=13)
@@ -215,20 +212,3 @@ def test_a_damaged_record_does_not_stop_the_rollback_of_another_run(nft_agent, t
     (agent.folder / "guard/left.json").write_text("")
     assert undo(agent, "run-2")["changed"]
     assert everything(agent.node) == before
-
-
-@pytest.mark.slow
-def test_the_agent_of_the_last_release_heals_and_rolls_back_beside_the_record(nft_agent, tmp_path):
-    agent = nft_agent
-    run(agent, **OLD, guard=None)
-    leave(agent, tmp_path, "run-1", NEW)
-    before = everything(agent.node)
-    write(agent, "run-2", MASQ, calico_masq, is_confirmed=False)
-    current = agent.sent.read_bytes()
-    agent.sent.write_bytes(agent_of(PREVIOUS_RELEASE))
-    subprocess.run(agent.command("roll-back", "--run", "run-2"), check=True, timeout=60)
-    assert everything(agent.node) == before
-    subprocess.run(agent.command("restore"), check=True, timeout=60)
-    agent.sent.write_bytes(current)
-    assert has_rules(agent, OLD)
-    assert outcomes(agent) == {"run-1": ("rules_left", True), "run-2": ("rolled_back", False)}

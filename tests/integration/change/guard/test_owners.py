@@ -45,7 +45,7 @@ def by_failed_batch(agent, *_run):
 def by_expired_guard(agent, *_run):
     armed = agent.state.read_json("guard", "armed.json")
     agent.state.write_json({**armed, "deadline": armed["since"]}, "guard", "armed.json")
-    return agent.ok("roll-back", "--run", "run-1", "--wait")
+    return agent.run_timer()
 
 
 def by_rollback(agent, *_run):

@@ -114,7 +114,7 @@ def test_a_guard_ends_the_writer_of_its_run(nft_agent: Agent, shims: Shims, faul
         os.kill(module, fault)
         assert everything(agent.node) != old
         expire(agent)
-        log = agent.ok("roll-back", "--run", "run-1", "--wait", environment=SHORT)
+        log = agent.run_timer(environment=SHORT)
         assert not any(map(is_alive, (tool, module)))
     assert waiting.returncode == 0
     assert everything(agent.node) == old

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
 from support.drivers.entries import (
     OPTION,
@@ -19,7 +18,6 @@ from support.drivers.entries import (
     mapping,
     pool,
     reboot,
-    record_name,
     single,
     task,
 )
@@ -188,23 +186,6 @@ def test_a_task_for_one_family_keeps_the_stored_entries_of_the_other(nft_agent):
     task(nft_agent.node, service_loop_block, [A], families=["ipv4"], state_dir=str(nft_agent.folder))
     block(nft_agent, B)
     assert_has(nft_agent.node, service_loop_block, [A, B, "fd5f::/119"])
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("ending", "cidrs"), [("confirmed", [A, B, C]), ("rolled_back", [A, C])])
-def test_the_record_of_an_older_release_counts_unless_its_run_was_rolled_back(nft_agent, ending, cidrs):
-    def write_old_record():
-        name = record_name(service_loop_block)
-        params = {**read_runtime_file(name)["params"], "cidrs": [A, B], "guard": "run-1"}
-        write_runtime_file(name, {"params": params, "families": ["ipv4", "ipv6"]})
-
-    block(nft_agent, A, action="disabled", remember=True)
-    nft_agent.armed()
-    end_guard(nft_agent, "run-1", ending)
-    nft_agent.node.run_inside(write_old_record)
-    warnings = block(nft_agent, C, action="drop")["warnings"]
-    assert ("an older release has rolled back" in str(warnings)) == (ending == "rolled_back")
-    assert_has(nft_agent.node, service_loop_block, cidrs)
 
 
 @pytest.mark.slow
