@@ -32,7 +32,6 @@
       metal.nodenet._explain_step:
         source: "{{ source | default('', true) }}"
         destination: "{{ destination | default('', true) }}"
-        service: "{{ service | default('', true) }}"
         frontend: "{{ query('nodenet_variable', 'nodenet_frontend')[0] }}"
         via: "{{ query('nodenet_variable', 'nodenet_via')[0] }}"
         connect: "{{ query('nodenet_variable', 'nodenet_connect')[0] }}"

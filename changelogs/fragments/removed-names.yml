@@ -16,6 +16,11 @@ breaking_changes:
   - Change windows - the option ``--wait`` of the agent's command ``roll-back`` is removed. Use ``--deadline``.
   - Follow - if you upgrade from a version before 0.9.0, run ``metal.nodenet.follow`` while the API is reachable, and
     before the next write.
+  - Diagnosis (explain) - the variable ``service`` is removed, because inventories have their own use for that name. Use
+    ``destination``. A run in which ``service`` names another destination stops.
+  - Molecule - a ``settings.yml`` beside ``molecule.yml`` stops the scenario and ``molecule_init``. Move it to
+    ``config/settings.yml``. The base of a pull request can still have it in the old place.
+  - Modules - the option ``details`` of ``plan_report`` is removed. The page and ``plan.json`` name the chains and sets.
 bugfixes:
   - Roles (review) - a plan that is passed without its snapshot, as in AWX, stays valid if only the conditions of Nodes
     have changed, or if another controller compresses the same objects differently.

@@ -53,7 +53,7 @@ from ..plugin_utils.diagnose.explain.progress import Progress
 from ..plugin_utils.diagnose.explain.question.api import read_objects
 from ..plugin_utils.diagnose.explain.question.floating_ips import MappingsOf, NodeMapping
 from ..plugin_utils.diagnose.explain.question.inventory import inventory_mappings
-from ..plugin_utils.diagnose.explain.question.names import Names, parse_names
+from ..plugin_utils.diagnose.explain.question.names import Names, parse_names, parse_target
 from ..plugin_utils.diagnose.explain.question.question import Question, look_up
 from ..plugin_utils.diagnose.explain.resolving import NameLookup
 from ..plugin_utils.diagnose.explain.rule_search import RuleSearch
@@ -74,8 +74,6 @@ class ActionModule(ActionBase):
         super().run(tmp, task_vars)
         self._variables = task_vars or {}
         use_vault_passwords(self._loader)
-        self._drop_unrelated_variable()
-        self._given = set(self._task.args)
         _result, arguments = self.validate_argument_spec(
             argument_spec=documented_arguments(_explain_step.DOCUMENTATION), required_by={"read": "question"},
             mutually_exclusive=[("source", "question")], required_one_of=[("source", "question")])
@@ -112,19 +110,10 @@ class ActionModule(ActionBase):
             progress.search.has_news = False
             progress = replace(self._ask({**progress.options, "cluster": cluster}, progress.search), name=progress.name)
 
-    def _drop_unrelated_variable(self) -> None:
-        """Let an extra variable win if ``destination`` and ``service`` differ. Inventories use both names, too."""
-        given, extra = self._task.args, Variables.of_task(self, self._variables).extra
-        if given.get("service") and given.get("destination") and given["service"] != given["destination"] and not (
-                "service" in extra and "destination" in extra):
-            used, unused = ("destination", "service") if "destination" in extra else ("service", "destination")
-            Display().warning(f"The variable {unused} is not used, because {used} is set")
-            del given[unused]
-
     def _start(self, options: dict[str, Any]) -> Progress:
         variables = Variables.of_task(self, self._variables)
-        # An inventory may use the name that the task has dropped for something else.
-        check_playbook_values(variables, without={"destination", "service"}.difference(self._given))
+        _refuse_service(variables, options["destination"])
+        check_playbook_values(variables)
         check_unloaded(variables, self._loader)
         # This refuses a wrong value also if no node is read.
         wants_pod(variables.get)
@@ -146,7 +135,7 @@ class ActionModule(ActionBase):
 
     def _ask(self, options: dict[str, Any], search: RuleSearch) -> Progress:
         """Look up source and destination, with the floating IPs that the search has found so far."""
-        names = parse_names(options["source"] or "", options["destination"] or "", options["service"] or "")
+        names = parse_names(options["source"] or "", options["destination"] or "")
         saves, connect = options["saves"], options["connect"]
         question, items = self._look_up(names, options["cluster"], search, options["frontend"], options["via"])
         has_no_address = question.destination.problem and not question.destination.awaits_search
@@ -269,6 +258,19 @@ class ActionModule(ActionBase):
 def _show(text: str) -> None:
     # Only stderr is not buffered beside a pipe.
     show(text, on_stderr=True)
+
+
+def _refuse_service(variables: Variables, destination: str) -> None:
+    """Raise ``ValueError`` if the variable ``service`` asks for a destination. An inventory can have its own use."""
+    if "destination" in variables.extra and "service" not in variables.extra:
+        return
+    try:
+        service = str(variables.get("service"))
+        parse_target(service)
+    except (AnsibleError, ValueError):
+        return
+    if service != destination:
+        raise ValueError(f"The variable service is no longer read. Use -e destination={service}")
 
 
 def _answer(progress: Progress) -> dict[str, Any]:

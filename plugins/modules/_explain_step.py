@@ -31,10 +31,6 @@ options:
       - A number can have a protocol, as in C(53/udp).
     type: str
     default: ""
-  service:
-    description: Another name for O(destination). If both are set, they must be equal.
-    type: str
-    default: ""
   frontend:
     description:
       - V(cluster_ip), V(node_port), V(load_balancer), V(external_ip), or the address of one of them.

@@ -104,11 +104,6 @@ options:
         value is a list of lines.
     type: dict
     default: {}
-  details:
-    description:
-      - Also name the chains and sets that change in the table of a plan.
-    type: bool
-    default: false
   audit:
     description:
       - Print a verdict for each group of hosts instead of a plan, and the services that differ. The verdicts are C(ok),

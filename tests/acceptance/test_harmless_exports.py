@@ -29,7 +29,7 @@ def test_a_harmless_history_passes(tmp_path, seed):
                    stdin=subprocess.DEVNULL)
     write_files(tmp_path, {
         "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}],
-        "molecule/nodenet/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
+        "molecule/nodenet/config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
                                           **({"playbook": "site.yml"} if seed % 3 else {})}})
     git(tmp_path, "init", "--quiet", "--initial-branch=main")
     for revision in (base, change):

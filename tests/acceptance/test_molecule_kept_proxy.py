@@ -75,7 +75,7 @@ def test_a_review_sees_the_services_after_a_firewall_has_flushed_them(molecule, 
     write_files(tmp_path, {
         "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], "pre_tasks": [
             {"shell": "iptables -t nat -F && touch /etc/flushed", "args": {"creates": "/etc/flushed"}}]}],
-        "molecule/nodenet/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
+        "molecule/nodenet/config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
                                           "playbook": "site.yml", "hosts": ["node2"]}})
     git(tmp_path, "init", "--quiet")
     commit(tmp_path)

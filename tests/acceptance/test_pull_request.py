@@ -26,6 +26,7 @@ VARIABLES = {
     "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}], "calico_nat_host_ips": False,
     "calico_nat_service_loop_block": False,
     "node_expect": [{"from": "pods", "to": "default/web"}, {"from": "outside", "to": f"{FLOATING}:25"}]}
+SETTINGS_FILE = "molecule/nodenet/config/settings.yml"
 SETTINGS = {"inventory": "inventory.yml", "cluster": "cluster.yml", "playbook": "site.yml"}
 #: Like many roles, it fails in check mode on a new host.
 FIREWALL = {
@@ -72,7 +73,7 @@ class PullRequest:
         self.origin, self.clone, self._ci = folder / "origin", folder / "clone", ci
         write_files(self.origin, {
             **cluster(), **floating_ip_on(1), "group_vars/all.yml": VARIABLES, "site.yml": SITE,
-            "molecule/nodenet/settings.yml": SETTINGS, **base,
+            SETTINGS_FILE: SETTINGS, **base,
             "requirements.yml": {"roles": [{"name": "example.wall", "src": str(archives / "wall.tar.gz")}],
                                  "collections": [{"name": str(next(archives.glob("metal-*"))), "type": "file"}]}})
         of_release = {"ANSIBLE_COLLECTIONS_PATH": str(cached_collections(release))} if release else {}
@@ -126,7 +127,7 @@ def test_the_same_with_gitlab_and_without_a_playbook(tmp_path, archives):
 
 def check_refusal_and_acceptance(tmp_path, archives, ci, playbook):
     request = PullRequest(tmp_path, archives, ci,
-                          {"molecule/nodenet/settings.yml": {**SETTINGS, "playbook": playbook, "max_hosts": 1}})
+                          {SETTINGS_FILE: {**SETTINGS, "playbook": playbook, "max_hosts": 1}})
     review = request.push({**cluster(services=["web"]), "group_vars/all.yml": {
         **VARIABLES, "kube_nat_localhost_nodeports": False}}, succeeds=False)
     assert re.search("Loss:.*default/cart", review) and re.search("LOSS.*localhost_nodeports", request.output)
@@ -144,7 +145,7 @@ def check_refusal_and_acceptance(tmp_path, archives, ci, playbook):
 
 
 def test_the_scenario_and_the_job_of_the_previous_release_still_work(tmp_path, archives):
-    request = PullRequest(tmp_path, archives, "github", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}},
+    request = PullRequest(tmp_path, archives, "github", {SETTINGS_FILE: {**SETTINGS, "max_hosts": 1}},
                           PREVIOUS_RELEASE)
     review = request.push(cluster(services=["web"]), "Remove cart\n\nAccept-Loss: default/cart")
     assert "losses, which are all accepted" in review and "Verify has passed" in review
@@ -153,7 +154,7 @@ def test_the_scenario_and_the_job_of_the_previous_release_still_work(tmp_path, a
 def test_a_new_node_a_new_service_and_a_moved_floating_ip_pass(tmp_path, archives):
     request = PullRequest(tmp_path, archives, "github", {})
     review = request.push({**cluster(4, ["web", "cart", "shop"]), **floating_ip_on(3),
-                           "molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 3}})
+                           SETTINGS_FILE: {**SETTINGS, "max_hosts": 3}})
     assert not re.search("LOSS|UNMET|BREAK", request.output) and "has no losses.**" in review
     for text in ("node node4: first rules", "Service default/shop", f"floating IP {FLOATING}: node1 → node3"):
         assert text in review
@@ -162,7 +163,7 @@ def test_a_new_node_a_new_service_and_a_moved_floating_ip_pass(tmp_path, archive
 def test_a_base_whose_firewall_flushes_the_rules_can_be_repaired(tmp_path, archives):
     request = PullRequest(tmp_path, archives, "github", {
         "site.yml": [{**PLAY, "roles": ["example.wall", "metal.nodenet.node"]}],
-        "molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}})
+        SETTINGS_FILE: {**SETTINGS, "max_hosts": 1}})
     assert "Accept-Loss: no-review" in request.push({"site.yml": SITE}, succeeds=False)
     review = request.push({}, "Repair\n\nAccept-Loss: no-review")
     assert "cannot converge" in review and "has flushed rules" in review and "example.wall : reload" in review
@@ -170,7 +171,7 @@ def test_a_base_whose_firewall_flushes_the_rules_can_be_repaired(tmp_path, archi
 
 
 def test_a_dropped_role_hides_no_loss_and_gitlab_compares_with_the_target_of_its_request(tmp_path, archives):
-    request = PullRequest(tmp_path, archives, "gitlab", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 1}})
+    request = PullRequest(tmp_path, archives, "gitlab", {SETTINGS_FILE: {**SETTINGS, "max_hosts": 1}})
     write_files(request.origin, cluster(services=["web", "cart", "shop"]))
     commit(request.origin, "refs/heads/release")
     collections = [{"name": str(next(archives.glob("metal-*"))), "type": "file", "version": "*"}]
@@ -180,7 +181,7 @@ def test_a_dropped_role_hides_no_loss_and_gitlab_compares_with_the_target_of_its
 
 
 def test_the_review_names_a_host_that_leaves_weaker_checks_other_tasks_and_a_failed_verify(tmp_path, archives):
-    request = PullRequest(tmp_path, archives, "github", {"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 2}})
+    request = PullRequest(tmp_path, archives, "github", {SETTINGS_FILE: {**SETTINGS, "max_hosts": 2}})
     wall = {"name": "Close a port", "iptables": {"table": "raw", "chain": "PREROUTING", "protocol": "tcp",
                                                  "destination_port": "30080", "jump": "DROP"}}
     review = request.push({"site.yml": [{**SITE[1], "hosts": "nodes:!node2", "pre_tasks": [wall]}],
@@ -192,5 +193,5 @@ def test_the_review_names_a_host_that_leaves_weaker_checks_other_tasks_and_a_fai
     assert review.startswith("# Molecule has failed in the step verify") and "This is accepted" in review
     assert review.index("FAILED on node1") < review.index("The review has found")
     skip = json.loads(re.search(r"settings.yml: (.*)", review)[1].replace("`", ""))
-    review = request.push({"molecule/nodenet/settings.yml": {**SETTINGS, "max_hosts": 2, "skip": skip}})
+    review = request.push({SETTINGS_FILE: {**SETTINGS, "max_hosts": 2, "skip": skip}})
     assert review.startswith("# Molecule has passed")

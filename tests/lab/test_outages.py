@@ -20,7 +20,7 @@ def test_causes_are_named_on_a_busy_cluster(lab):
         with lab.churn(20, 30):
             lab.playbook("verify").failed("Broken: node[2-3]. Drift on: node1")
         for number, code in ((1, "old-rules"), (2, "bridge-netfilter-off"), (3, "blocked")):
-            lab.playbook("explain", source=f"10.244.{number}.20", service="default/web2").failed(
+            lab.playbook("explain", source=f"10.244.{number}.20", destination="default/web2").failed(
                 f"Cause: node{number}:", f"({code})")
     finally:
         lab.exec("node1", "nft", "delete", "table", "ip", "kube-proxy")

@@ -42,7 +42,7 @@ FILES = {"cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items"
          "group_vars/all.yml": VARIABLES, "group_vars/edge.yml": EDGE, "group_vars/egde.yml": {},
          "host_vars/node1.yml": {}, "host_vars/node2.yml": {}, "roles/wrapper/tasks/main.yml": [ROLE],
          "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["wrapper"]}],
-         "molecule/nodenet/settings.yml": {"inventory": "hosts/inventory.yml", "cluster": "cluster.json",
+         "molecule/nodenet/config/settings.yml": {"inventory": "hosts/inventory.yml", "cluster": "cluster.json",
                                            "playbook": "site.yml", "hosts": ["node1"]}}
 
 

@@ -5,13 +5,10 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
-from support.harness.playbooks import run_plays
 from support.samples.builders import endpoint_slice, service
 
 SERVICES = {"services": [service(type="NodePort")], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
@@ -72,15 +69,6 @@ def test_two_modules_have_a_dataplane_variable_of_their_own(fleet, one):
                calico_nat_service_loop_block=False, calico_nat_host_ips=False).ok()
     assert "-m mark" in one.iptables("-t", "nat", "-S", "cali-nat-outgoing")
     assert ":cali-fip-snat" in one.save("ipv4") and ":cali-fip-dnat" not in one.save("ipv4")
-
-
-@pytest.mark.slow
-def test_details_name_the_chains_in_a_plan(one, tmp_path):
-    tasks = [{"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/16"]}},
-             {"metal.nodenet.plan_report": {"results_dir": "results", "hosts": ["node1"], "details": True}}]
-    run = run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": one}, "--check",
-                    nodenet_results_dir="results").ok()
-    assert re.search(r"ipv4 filter: .*cali-cidr-block", run.stdout)
 
 
 @pytest.mark.slow

@@ -74,12 +74,10 @@ class DiffEntry(NamedTuple):
             for name, before, after, title, remark, kind in self.sections]}
 
     @classmethod
-    def from_json(cls, entry: Mapping[str, str], index: Mapping[str, Any] | None) -> DiffEntry:
-        """Convert an entry. Without an index, as in the results of earlier releases, all lines are one section."""
+    def from_json(cls, entry: Mapping[str, str], index: Mapping[str, Any]) -> DiffEntry:
+        """Convert an entry. ``index``: the result of :meth:`index_json`."""
         header = entry.get("before_header", "")
         before, after = (iter(entry.get(side, "").splitlines()) for side in ("before", "after"))
-        if index is None:
-            return cls(header, [Section("", list(before), list(after))])
         if index["note"]:
             next(after, None)
         sections = []

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ..finding import DRIFT, ERROR, INFO, REWRITE, UNKNOWN, Code, Finding, as_finding
-from ..trace.compare.traffic import TrafficEffects, subject_of, unfinished_of
+from ..trace.compare.traffic import TrafficEffects, unfinished_of
 from .differences import CHANGED, LEFT_OVER, MISSING, STALE, Differences
 from .result import OTHER_PROGRAM, RunResult
 
@@ -93,12 +93,12 @@ def _traffic(module: str, traffic: TrafficEffects) -> Iterator[Finding]:
         count = traffic["effects"].get(effect, 0)
         changes = [change for change in traffic["changes"] if effect in change["effects"]]
         # Connections with a wrong source address are masqueraded now, too.
-        names = [subject_of(change) for change in changes if not (code is NOT_MASQUERADED and _has_new_source(change))]
+        names = [change["subject"] for change in changes if not (code is NOT_MASQUERADED and _has_new_source(change))]
         if names or count > len(changes):
             others = ", among others" if count > len(changes) else ""
             yield code.finding(f"traffic not {effect}{others}", list(dict.fromkeys(names)), module=module)
     # The differences of kube-proxy's rules have the names of their Services, and Calico's only those of chains.
-    others_named = [subject_of(change) for change in traffic["changes"] if not _EFFECTS.keys() & {*change["effects"]}]
+    others_named = [change["subject"] for change in traffic["changes"] if not _EFFECTS.keys() & {*change["effects"]}]
     if others_named and module != "kube_nat_chains":
         yield TRAFFIC_DIFFERS.finding("affects", list(dict.fromkeys(others_named)), module=module)
     if unfinished_of(traffic):

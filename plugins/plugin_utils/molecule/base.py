@@ -101,8 +101,8 @@ class BaseCheckout(Checkout):
     @cached_property
     def settings(self) -> Settings:
         """Its own settings. The change that adds the scenario gives them to the base, too."""
-        path = find_settings(self.scenario)
-        own = read_settings(path if path.exists() else find_settings(self._head.scenario), self.project)
+        paths = [self.scenario / name for name in (EARLIER_SETTINGS, SETTINGS)]
+        own = read_settings(next(filter(Path.exists, paths), find_settings(self._head.scenario)), self.project)
         return replace(own, inventory=[str(self._in_copy(Path(path))) for path in own.inventory],
                        cluster=[str(self._in_copy(Path(path))) for path in own.cluster],
                        playbook=own.playbook and str(self._in_copy(Path(own.playbook))))

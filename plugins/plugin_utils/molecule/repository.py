@@ -23,7 +23,7 @@ from ..common.long_lines import joined, quoted
 from ..common.report.write import collection_version
 from .ansible_cfg import configured_paths
 from .job_variables import RENDER_COMMAND
-from .settings import EARLIER_SETTINGS, SETTINGS, find_settings, unread_settings
+from .settings import SETTINGS, find_settings
 
 _TEMPLATES = COLLECTION / "playbooks/files"
 _SCENARIO = "nodenet"
@@ -148,10 +148,6 @@ def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], c
     folder, templates = additions.top / "molecule" / scenario, _TEMPLATES / "molecule"
     targets = {template: folder / template.name for template in sorted(filter(Path.is_file, templates.iterdir()))}
     targets[templates / SETTINGS] = find_settings(folder)
-    additions.to_do += unread_settings(folder)
-    if (folder / EARLIER_SETTINGS).exists() and not (folder / SETTINGS).exists():
-        additions.notes.append(f"molecule/{scenario}/{EARLIER_SETTINGS} still works. If a tool takes it for a "
-                               f"playbook, move it to molecule/{scenario}/{SETTINGS}")
     for template, target in targets.items():
         name, text = str(target.relative_to(additions.top)), template.read_text(encoding="utf-8")
         for old, new in replacements.items():

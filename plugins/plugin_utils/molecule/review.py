@@ -30,7 +30,7 @@ from .failure import Failure, StepFailed, undo_advice
 from .isolation import review_command
 from .plan import Plan
 from .review_files import ReviewFiles, ScenarioResult
-from .settings import Settings, unread_settings
+from .settings import Settings
 
 _CASE = "review of the change"
 _REFUSES = "The review refuses this change"
@@ -148,7 +148,7 @@ class ChangeReview:
                          "they are")
 
     def _differences(self) -> list[str]:
-        notes = [*self._plan.weaker, *map("Warning: {}".format, unread_settings(self._head.scenario))]
+        notes = list(self._plan.weaker)
         if self._base.has_other_collection():
             notes.append("The change installs another version of metal.nodenet. The base has run with the new one, "
                          "too, so only a plan on the real nodes shows what that changes")

@@ -80,7 +80,6 @@ class ReviewFiles:
     def read(self) -> ScenarioResult | None:
         """Return what an earlier step of this run has saved."""
         fields = read_json(self._state)
-        # An earlier version, whose containers may still run, has saved a list.
         return ScenarioResult(**fields) if isinstance(fields, dict) else None
 
     def take(self) -> ScenarioResult | None:

@@ -42,7 +42,7 @@ from .plan import Plan, make_plan, summary
 from .review import ChangeReview, ReviewRefused, changing_tasks
 from .review_files import ReviewFiles, ScenarioResult
 from .sending import send_checks
-from .settings import ScenarioError, Settings, unread_settings
+from .settings import ScenarioError, Settings
 from .variables import TRAITS, variable_problems
 
 #: Lines of a failed playbook that the JUnit file repeats.
@@ -80,8 +80,6 @@ class Scenario:
                 raise ScenarioError("the scenario has no check mode. Use molecule test")
             if os.geteuid() != 0:
                 raise ScenarioError("the scenario connects the networks of containers, which requires root")
-            for warning in unread_settings(self._directory):
-                self._show(f"WARNING: {warning}")
             changed: bool = getattr(self, step)()
         except Exception as error:
             if any(case.outcome == FAILURE for case in self._cases):

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -19,7 +20,7 @@ from ..common.cluster.yaml_documents import yaml_problem
 
 #: The path in a scenario. ansible-lint takes each YAML file beside molecule.yml for a playbook.
 SETTINGS = "config/settings.yml"
-#: The path in the scenarios of earlier releases.
+#: The path in the scenarios of earlier releases. Only the base of a change is still read there.
 EARLIER_SETTINGS = "settings.yml"
 
 
@@ -54,16 +55,14 @@ _SPEC: dict[str, Any] = {"inventory": _TEXTS, "cluster": _TEXTS, "hosts": _TEXTS
 
 
 def find_settings(scenario: Path) -> Path:
-    """Return the file with the settings of a scenario's directory. It need not exist."""
-    return scenario / (EARLIER_SETTINGS if os.path.lexists(scenario / EARLIER_SETTINGS) else SETTINGS)
-
-
-def unread_settings(scenario: Path) -> list[str]:
-    """Return a warning if a scenario has settings in both places."""
-    if find_settings(scenario) == scenario / SETTINGS or not (scenario / SETTINGS).exists():
-        return []
-    return [f"{SETTINGS} of the scenario {scenario.name} is not read, because there is a {EARLIER_SETTINGS} beside "
-            "molecule.yml. Keep only one of them"]
+    """Return the file with the settings of a scenario's directory. It need not exist. Raises ``ScenarioError``."""
+    path, earlier = scenario / SETTINGS, scenario / EARLIER_SETTINGS
+    if not os.path.lexists(earlier):
+        return path
+    if path.exists():
+        raise ScenarioError(f"{earlier} is no longer read. Copy what you need of it into {path}, and delete it")
+    raise ScenarioError(f"{earlier} is no longer read. Move it: {shlex.join(['mkdir', '-p', str(path.parent)])} && "
+                        f"{shlex.join(['mv', str(earlier), str(path)])}")
 
 
 def read_settings(path: Path, project: Path) -> Settings:

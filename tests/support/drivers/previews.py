@@ -53,7 +53,7 @@ def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), m
         for name, result in results.items():
             (folder / "results" / host / f"{name}.json").write_text(json.dumps(result))
     report = report_preview({"results_dir": str(folder / "results"), "hosts": list(NODES), "errors": {}, "fail_on": [],
-                             "snapshot": snapshot, "window": {}, "details": False}, folder)
+                             "snapshot": snapshot, "window": {}}, folder)
     assert failing or not report["failed_hosts"], report["table"]
     plan = json.loads((folder / "plan.json").read_text()) if report.get("plan_json") else {}
     return {**report, "entries": plan.get("entries"), "verdict": plan.get("verdict")}

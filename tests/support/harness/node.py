@@ -30,7 +30,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.harness.ansible_versions import patch_module_args
@@ -152,7 +151,6 @@ class Node:
         assert output.strip(), f"the module said nothing (exit {code})"
         result: Result = json.loads(output.strip().splitlines()[-1])
         assert "traceback" not in result, result["traceback"]
-        result.pop(DIFF_INDEX, None)
         returned = [text if isinstance(text, str) else text["event"]["msg"] for text in result.get("warnings", ())]
         result["warnings"] = [*result.pop(WARNINGS, []), *returned, *_DISPLAYED.findall(output)]
         return result

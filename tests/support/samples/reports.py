@@ -48,7 +48,7 @@ def build_service(name: str, address: str, before: Sequence[str], after: Sequenc
     outcomes = [_outcomes(name, side) for side in (before, after)]
     effect = "endpoints" if before and after else "delivered" if after else "rejected"
     changes = [{"service": name, "protocol": "tcp", "destination": address, "source": source, "effects": [effect],
-                "before": outcomes[0], "after": outcomes[1],
+                "before": outcomes[0], "after": outcomes[1], "subject": name, "loss": effect == "rejected",
                 "text": f"{name} {address} from {source}: {_text(outcomes[0])} → {_text(outcomes[1])}"}
                for source in sources]
     return sections, changes

@@ -152,12 +152,3 @@ def test_destinations(source, destination, title, endpoints):
 def test_a_bad_destination_is_named(options, message):
     with pytest.raises(ValueError, match=re.escape(message)):
         _ask(**options)
-
-
-def test_service_is_another_name_for_destination():
-    assert look_up(parse_names("n1", service="192.0.2.2:22"), ITEMS).destination.title == "node n2 at 192.0.2.2:22/tcp"
-    assert parse_names("n1", "default/web", "default/web").target.name == "web"
-    with pytest.raises(ValueError, match="^service: 'web' is not"):
-        parse_names("n1", service="web")
-    with pytest.raises(ValueError, match="destination: 'default/web' differs from service, which is 'default/db'"):
-        parse_names("n1", "default/web", "default/db")

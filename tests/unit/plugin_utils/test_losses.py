@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses 
 def traffic(*services, losses=None, complete=True, **fields):
     changes = [{"service": name, "family": "ipv4", "protocol": "tcp", "destination": "10.96.0.1:80", "port": 80,
                 "addresses": ["10.96.0.1"], "source": "anywhere", "failing_clients": ["outside"],
-                "loss": True, "effects": ["rejected"], "text": name, **fields} for name in services]
+                "subject": name, "loss": True, "effects": ["rejected"], "text": name, **fields} for name in services]
     field = {"changes": changes, "losses": losses or len(changes), "complete": complete, "unfinished": ""}
     return node_traffic({"kube_nat_chains": {"traffic": field}}, None)
 

@@ -6,11 +6,13 @@
 from __future__ import annotations
 
 import json
+import subprocess
 
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 from support.harness.ci_jobs import FILES, PREVIEW_FILES
 from support.samples.user_repository import TOP, write_files
 
@@ -178,14 +180,16 @@ def test_each_inventory_gets_a_scenario_that_ci_runs_also_in_a_merge_queue(tmp_p
     assert "merge_group" in workflow["on"] and "concurrency" not in workflow["jobs"]["plan"]
 
 
-def test_the_scenario_of_an_earlier_release_keeps_its_settings(top):
+def test_settings_in_the_old_place_stop_the_scenario_until_they_are_moved(top):
     find_additions(top, "").write()
     scenario = top / "molecule/nodenet"
     (top / SETTINGS).rename(scenario / "settings.yml")
-    again = find_additions(top, "")
-    assert (again.files, again.kept, again.to_do) == ({}, [], []) and "still works" in again.notes[0]
-    write_files(top, {"molecule/nodenet/settings.yml": {"inventory": "old", "cluster": "old"}, "old": ""})
-    assert 'ANSIBLE_INVENTORY: "old"' in find_additions(top, "github").files[FILES["github"]]
-    write_files(top, {SETTINGS: {"inventory": "inventory.yml", "cluster": "old"}})
-    assert Checkout(top, scenario, top, print).settings.inventory == [str(top / "old")]
-    assert "config/settings.yml of the scenario nodenet is not read" in find_additions(top, "github").to_do[0]
+    with pytest.raises(ScenarioError, match="settings.yml is no longer read. Move it"):
+        find_additions(top, "")
+    with pytest.raises(ScenarioError) as stopped:
+        assert Checkout(top, scenario, top, print).settings
+    subprocess.run(stopped.value.message.partition("Move it: ")[2], shell=True, check=True)
+    assert not find_additions(top, "").files
+    (scenario / "settings.yml").touch()
+    with pytest.raises(ScenarioError, match="Copy what you need of it into"):
+        find_additions(top, "")

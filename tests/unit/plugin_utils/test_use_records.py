@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
     NodePaths,
     as_json,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
@@ -25,8 +26,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_entries, format_markdown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import RecordedUse, review_uses
+from support.samples.reports import diff_fields
 
-LOSS = {"service": "shop/web:http", "effects": ["rejected"], "loss": True, "text": "shop/web is rejected"}
+LOSS = {"service": "shop/web:http", "subject": "shop/web:http", "effects": ["rejected"], "loss": True,
+        "text": "shop/web is rejected"}
 OPEN, REFUSING, ACCEPTING = Gate(), Gate(["losses"]), Gate(["losses"], ["shop/web"])
 FLEET = [f"node{number}" for number in range(1, 31)]
 
@@ -81,8 +84,8 @@ def test_the_own_values_of_hosts_do_not_lengthen_the_summary():
 
 
 def test_the_markdown_of_a_review_fits_into_a_comment():
-    diff = [{"before_header": "ipv4 nat", "after_header": "ipv4 nat", "before": "", "after": "-A A -j B\n" * 900}]
-    [review] = review_uses([use(**{host: record(REFUSING, [LOSS], diff=diff, plan_sha256=host) for host in FLEET})])
+    diff = diff_fields(DiffEntry("ipv4 nat", [Section("", [], ["-A A -j B"] * 900)]))
+    [review] = review_uses([use(**{host: record(REFUSING, [LOSS], plan_sha256=host, **diff) for host in FLEET})])
     text = format_markdown(review.fleet, {}, name="review", pin="-e nodenet_plan=review.json")
     first, _fold, details = text.partition("<details>")
     assert len(text) <= 60_000 and "```\n\n</details>" in details

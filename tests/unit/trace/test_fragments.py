@@ -55,16 +55,13 @@ def test_an_exception_has_no_fragments(whole, missing, text):
     assert describe_by_names(host, addresses, names, Wording(ranges(SERVICES))) == f"the outside except {text}"
 
 
-def test_a_loss_keeps_the_key_and_the_code_that_its_fragments_gave_it():
-    def filtering(*chain):
-        return rules(filter=Table({"FORWARD": list(chain)}, {"FORWARD": "ACCEPT"}))
+def test_losses_with_one_text_for_people_have_different_keys_and_codes():
+    def filtering(*subnets):
+        chain = [f"-m iprange --dst-range 10.0.{subnet}.11-10.0.{subnet}.20 -j DROP" for subnet in subnets]
+        return rules(filter=Table({"FORWARD": chain}, {"FORWARD": "ACCEPT"}))
 
-    dropping = filtering("-m iprange --dst-range 10.0.0.11-10.0.0.20 -j DROP")
-    field = traffic_of([RulesChange(filtering(), dropping)], lambda _rule: "")
-    [change] = field["changes"]
-    assert change["text"].startswith("10.0.0.11-10.0.0.20 from other hosts: ")
-    fragments = "10.0.0.11, 10.0.0.12/30, 10.0.0.16/30 and 1 more"
-    earlier = {**field, "changes": [{**change, "subject": fragments, "destination": fragments, "key_texts": {}}]}
-    old, new = map(read_traffic, (earlier, field))
-    assert loss_keys(new) == loss_keys(old) != []
-    assert list(lost_groups(new.changes[0], "")) == list(lost_groups(old.changes[0], ""))
+    odd, even = (read_traffic(traffic_of([RulesChange(filtering(), filtering(*range(first, 10, 2)))], lambda _rule: ""))
+                 for first in (1, 0))
+    assert odd.changes[0].subject == even.changes[0].subject == "parts of 10.0.0.0/20"
+    assert loss_keys(odd) != loss_keys(even)
+    assert list(lost_groups(odd.changes[0], "")) != list(lost_groups(even.changes[0], ""))

@@ -116,8 +116,3 @@ def row_key(change: Mapping[str, Any]) -> str:
     place = ("node_addresses", "port") if change.get("node_addresses") else ("destination",)
     names = ("family", "service", "protocol", *place, "source", "interfaces", "failure")
     return " ".join([*(str(change.get(name, "")) for name in names), *change.get("effects", ())])
-
-
-def subject_of(change: Mapping[str, Any]) -> str:
-    """Return what one of the field's ``changes`` is listed under. Results of older releases have no ``subject``."""
-    return str(change.get("subject") or change.get("service") or change.get("destination") or "any")

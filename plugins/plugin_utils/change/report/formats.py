@@ -9,7 +9,7 @@ import difflib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from ....module_utils.messages import join_first, printable
+from ....module_utils.messages import printable
 from ....module_utils.netfilter.diff_entry import DiffEntry
 from ...common.report.changes import format_changes, format_options
 from ...common.report.earlier_files import PLAN_REPORT
@@ -40,8 +40,6 @@ from .refusal import verdict_data, write_command
 _HEADER = ("nodes", "module", "changes")
 #: Maximum width of the first two columns.
 _MAX_WIDTH = 40
-#: Number of chains and sets that a line of details names.
-_MAX_NAMES = 6
 #: Number of lines that the terminal shows of each list of a preview, and plan.md of what is refused.
 _MAX_LINES = 10
 #: GitHub shows no summary of a job that is larger than 1 MiB, and takes no comment above 65,536 characters.
@@ -51,9 +49,9 @@ _NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a nod
             "Leave it out with nodenet_hosts, or set node_name if it is a node")
 
 
-def format_table(fleet: Fleet, details: bool = False) -> list[str]:
+def format_table(fleet: Fleet) -> list[str]:
     """Return the lines of the table. Effects on traffic have a line only if they are harmful."""
-    rows = [_HEADER, *_rows(fleet, traffic=True, details=details)]
+    rows = [_HEADER, *_rows(fleet, traffic=True)]
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
     lines = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
     lines += [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
@@ -65,10 +63,8 @@ def _last_lines(fleet: Fleet, warnings: Mapping[str, Sequence[str]]) -> list[str
     return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in warnings.items()]
 
 
-def format_entries(fleet: Fleet, with_table: bool = False) -> list[tuple[str, bool]]:
+def format_entries(fleet: Fleet) -> list[tuple[str, bool]]:
     """Return the lines of the summary for the terminal, and whether each is red."""
-    if with_table:
-        return [*terminal_lines(fleet.entries), *((line, False) for line in ("", *format_table(fleet, True)))]
     first = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
     last = [*("  ".join(row) for row in _failures(fleet)), *_last_lines(fleet, fleet.shown_warnings)]
     return [*((printable(line), False) for line in first), *terminal_lines(fleet.entries),
@@ -264,7 +260,7 @@ def _traffic(fleet: Fleet) -> Iterator[str]:
             yield f"- and {traffic.count - len(traffic.changes)} more"
 
 
-def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterator[tuple[str, str, str]]:
+def _rows(fleet: Fleet, traffic: bool = False) -> Iterator[tuple[str, str, str]]:
     for group in fleet.groups:
         nodes = compact_hosts(group.hosts)
         if not group.changed:
@@ -277,8 +273,6 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
             for text in (*format_options(module.option_changes), format_changes(module)):
                 yield nodes, name, text
                 nodes = name = ""
-            for place, names in module.changed_names().items() if details else ():
-                yield "", "", f"  {place}: {join_first(names, _MAX_NAMES)}"
         for heading, text in group.other_changes():
             yield nodes, heading, text
             nodes = ""

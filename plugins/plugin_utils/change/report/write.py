@@ -92,8 +92,8 @@ def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
         cases = plan_cases(fleet, fail_on, bool(preview))
         paths.update(write_junit(dest, PLAN_REPORT, preview.cases(cases) if preview else cases,
                                  _about_plan(fleet, arguments["snapshot"], preview)))
-    table, summary = format_table(fleet, arguments["details"]), format_summary(fleet, preview)
-    entries = format_entries(fleet, arguments["details"])
+    table, summary = format_table(fleet), format_summary(fleet, preview)
+    entries = format_entries(fleet)
     pin = "" if preview else _pin(fleet, paths)
     lines = [*(line for line, _is_red in entries), *format_preview(preview), "", *format_counts(fleet, preview),
              *map(printable, (write_command if is_awx_job() else advice)(fleet.verdict, pin)),

@@ -10,7 +10,6 @@ import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
-from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +33,6 @@ from ....module_utils.reconcile.result import (
 )
 from ....module_utils.reconcile.writer_change import WRITER_CHANGE
 from ....module_utils.system.system_change import SystemChange
-from ....module_utils.trace.compare.traffic import subject_of
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .system_lines import system_lines
 from .traffic import Traffic, View, add_traffic, read_traffic
@@ -220,7 +218,7 @@ def _findings(name: str, result: Mapping[str, Any], now: datetime) -> list[Findi
 
 
 def _without_findings(result: Mapping[str, Any]) -> RunResult:
-    """Read a result of a run that has failed or written, or of an earlier release. It has no findings."""
+    """Read a result of a run that has failed or written. It has no findings."""
     fields = result.get("differences") or {}
     synced = datetime.fromisoformat(fields["last_sync"]).timestamp() if "last_sync" in fields else None
     kinds = {key: Names(kind["names"], kind["count"]) for key, kind in fields.items() if isinstance(kind, dict)}
@@ -232,7 +230,8 @@ def _without_findings(result: Mapping[str, Any]) -> RunResult:
 def module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
     """Convert the result of a module."""
     layout = (result.get("detected") or {}).get("layout") or {}
-    diff = [DiffEntry.from_json(*pair) for pair in zip_longest(result.get("diff") or (), result.get(DIFF_INDEX) or ())]
+    diff = [DiffEntry.from_json(entry, index)
+            for entry, index in zip(result.get("diff") or (), result.get(DIFF_INDEX) or (), strict=True)]
     return ModuleResult(
         name=name, changed=bool(result.get("changed")), plan_sha256=str(result.get("plan_sha256") or ""),
         counts=result.get("plan") or {}, diff=diff, warnings=result.get("warnings") or [],
@@ -268,7 +267,7 @@ def exact_changes(module: ModuleResult) -> list[Any]:
 def traffic_key(traffic: Mapping[str, Any] | None) -> list[Any]:
     """Return what must be equal for one host's effects to stand for those of another."""
     traffic = traffic or {}
-    failures = {(subject_of(change), change.get("port", 0), change.get("failure", ""), bool(change.get("loss")),
+    failures = {(change["subject"], change.get("port", 0), change.get("failure", ""), bool(change.get("loss")),
                  *change.get("entries", ()), change.get("covered_hosts", ""))
                 for change in traffic.get("changes") or () if change.get("loss") or change.get("entries")}
     return [sorted(traffic.get("effects") or ()), traffic.get("complete", True), sorted(failures)]

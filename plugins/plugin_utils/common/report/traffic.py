@@ -10,12 +10,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ....module_utils.trace.compare.traffic import KEY_TEXTS, row_key, subject_of, unfinished_of
+from ....module_utils.trace.compare.traffic import KEY_TEXTS, row_key, unfinished_of
 
 #: Number of services that a line of a table names.
 _MAX_NAMES = 6
-#: The effects that count as losses in the results of releases that did not say which changes are.
-_OLD_LOSSES = frozenset({"dropped", "rejected", "untranslated", "unmasqueraded"})
 
 
 class Outcome(NamedTuple):
@@ -114,7 +112,7 @@ class Change(NamedTuple):
 
     @property
     def for_keys(self) -> Change:
-        """The change with the texts that identify it in all releases."""
+        """The change with the texts that identify it. They tell apart ranges that have the same text for people."""
         return self._replace(**dict(self.key_texts)) if self.key_texts else self
 
     @property
@@ -145,7 +143,7 @@ class Traffic:
     changes: Sequence[Change]
     #: Says that there may be more changes, and why; empty if all connections were compared.
     unfinished: str = ""
-    #: The number of losses of which nothing else is known, as in the result of an older release.
+    #: The number of losses that the result counts, but does not list. A gate must not pass with any.
     unlisted_losses: int = 0
     #: The losses, unknown effects, changes for floating IPs and changes with warnings that ``changes`` has no room for.
     unlisted: Sequence[Change] = ()
@@ -221,8 +219,8 @@ def read_change(change: Mapping[str, Any]) -> Change:
         "family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces", "lifts", "reason")}
     other_networks = tuple(OtherNetwork(item["source"], item["network"], tuple(item["services"]))
                            for item in change.get("other_networks", ()))
-    return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
-                  is_loss=bool(change.get("loss", not _OLD_LOSSES.isdisjoint(effects))),
+    return Change(service, protocol, destination, source, effects, before, after, text, change["subject"],
+                  is_loss=bool(change["loss"]),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
                   foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
                   failing_clients=tuple(change.get("failing_clients", ())),

@@ -222,7 +222,6 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "destination": PlaybookVariable("str", "explain", {
         "explain": "a Service, a pod, an address or a name in DNS. See docs/explain.md#source-and-destination"},
         may_be_empty=True),
-    "service": PlaybookVariable("str", "explain", {"explain": "another name for destination"}, may_be_empty=True),
     "nodenet_frontend": PlaybookVariable("str", "explain", {
         "explain": "for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them"},
         may_be_empty=True),

@@ -53,10 +53,10 @@ _CALICO_ENTRIES = (*(name for name, (module, _option) in ENTRY_LISTS.items() if 
 _Specs = dict[str, Mapping[str, Any]]
 
 
-def check_playbook_values(variables: Variables, without: Collection[str] = ()) -> None:
+def check_playbook_values(variables: Variables) -> None:
     """Check the variables of the running playbook. Each playbook does this before it reads a cluster or a node."""
     playbook, check = variables.raw.get(PLAYBOOK), _Check()
-    names = (variables_of(playbook) if playbook else _OF_READING).difference(without)
+    names = variables_of(playbook) if playbook else _OF_READING
     if playbook == "apply":
         replaced: dict[str, Any] = {}
 

@@ -25,7 +25,7 @@ def test_the_copy_has_the_revision_and_leaves_the_repository_alone(tmp_path):
     git(top, "init", "--quiet")
     commit(top)
     git(top, "commit", "--quiet", "--allow-empty", "--message=Retire\n\nAccept-Loss: shop/web, {{ 1 }}")
-    write_files(project, {"inventory.yml": "new", "host_vars/node1.yml": "new", "settings.yml": {
+    write_files(project, {"inventory.yml": "new", "host_vars/node1.yml": "new", "config/settings.yml": {
         "inventory": str(project / "inventory.yml"), "cluster": "cluster.json"}})
     before = {path: path.stat().st_mtime_ns for path in top.rglob("*")}
     head = Checkout(project, project, tmp_path / "work", print)
@@ -39,7 +39,7 @@ def test_the_copy_has_the_revision_and_leaves_the_repository_alone(tmp_path):
             BaseCheckout(head, revision)
 
 
-SETTINGS = {"settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.yml", "playbook": "site.yml"}}
+SETTINGS = {"config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.yml", "playbook": "site.yml"}}
 SITE = {"site.yml": [{"hosts": "all", "roles": ["metal.nodenet.node"]}]}
 FILES = {"inventory.yml": {"all": {"hosts": {"node1": None}}}, "cluster.yml": kubernetes_node("node1")}
 
@@ -84,8 +84,8 @@ def test_only_invalid_input_is_a_base_that_cannot_converge(tmp_path, monkeypatch
 
 
 def test_a_change_that_moves_the_settings_has_a_base_with_its_own(tmp_path):
-    moved = {"config/settings.yml": {**SETTINGS["settings.yml"], "max_hosts": 5}}
-    earlier = base_of(tmp_path, {**SETTINGS, **SITE}, moved)
+    moved = {"config/settings.yml": {**SETTINGS["config/settings.yml"], "max_hosts": 5}}
+    earlier = base_of(tmp_path, {"settings.yml": SETTINGS["config/settings.yml"], **SITE}, moved)
     top = tmp_path / "repository"
     (top / "settings.yml").unlink()
     head = Checkout(top, top, tmp_path / "work", print)

@@ -23,7 +23,8 @@ class Server:
 
     def __init__(self, folder, job):
         self.folder, self.project, self._job = folder, folder / "ops/nodes.git", job
-        write_files(self.project, {"molecule/nodenet/settings.yml": {"inventory": "hosts", "cluster": "cluster.json"}})
+        write_files(self.project, {"molecule/nodenet/config/settings.yml": {
+            "inventory": "hosts", "cluster": "cluster.json"}})
         find_additions(self.project, "gitlab", {"nodenet_proposed": ["manifests"]}).write()
         git(self.project, "init", "--quiet", "--initial-branch=main")
         self.push("main", "HEAD", "first of main")

@@ -85,11 +85,11 @@ def test_traffic_that_no_container_sends_is_a_failure(tmp_path, inventory, check
 @pytest.mark.play
 def test_copying_keeps_changed_files(tmp_path):
     command = ["ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init"]
-    write_files(tmp_path, {"molecule/nodenet/settings.yml": "inventory: production\n"})
+    write_files(tmp_path, {"molecule/nodenet/config/settings.yml": "inventory: production\n"})
     done = run(command, tmp_path, os.environ)
     assert done.returncode != 0
     assert "settings.yml differs" in done.stdout
-    assert {path.name: path.read_text() for path in (tmp_path / "molecule/nodenet").iterdir()} == {
+    assert {path.name: path.read_text() for path in (tmp_path / "molecule/nodenet").rglob("*.*")} == {
         "settings.yml": "inventory: production\n"}
 
 
@@ -119,7 +119,7 @@ def production(tmp_path):
             "cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": exported_items()}),
             "inventory/kubeconfig": server.kubeconfig(),
             "inventory/cluster.nodenet.yml": {"plugin": "metal.nodenet.cluster", "kubeconfig": "kubeconfig"},
-            "settings.yml": {"inventory": "inventory/cluster.nodenet.yml", "cluster": "cluster.json"}})
+            "config/settings.yml": {"inventory": "inventory/cluster.nodenet.yml", "cluster": "cluster.json"}})
         yield server
         assert not server.was_contacted()
 
@@ -177,7 +177,7 @@ def test_the_vault_password_of_ansible_cfg_is_used_and_the_failed_task_is_named(
              {"name": "Decrypt", "debug": {"msg": "{{ token }}"}}, {"name": "Last", "fail": {"msg": "the end"}}]
     write_files(tmp_path, {
         "ansible.cfg": "[defaults]\nvault_password_file = .password\n", "cluster.json": "", "hosts": "node-1",
-        "settings.yml": {"inventory": "hosts", "cluster": "cluster.json", "playbook": "site.yml"},
+        "config/settings.yml": {"inventory": "hosts", "cluster": "cluster.json", "playbook": "site.yml"},
         "group_vars/all.yml": "token: !vault |\n" + textwrap.indent(secret, "  "),
         "site.yml": [{"hosts": "all", "gather_facts": False, "tasks": tasks}]})
 
@@ -219,7 +219,8 @@ def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, mo
 def test_hosts_that_the_playbook_tells_apart_are_not_alike(tmp_path):
     hosts = ["first", "alike", "variable", "played", "grouped", "matched", "in-template", "with-file", "keyed", "last"]
     write_files(tmp_path, {
-        "cluster.json": "", "settings.yml": {"inventory": "hosts", "cluster": "cluster.json", "playbook": "site.yml"},
+        "cluster.json": "",
+        "config/settings.yml": {"inventory": "hosts", "cluster": "cluster.json", "playbook": "site.yml"},
         "hosts": "\n".join(["[nodes]", *(f"{host} serial_number=X{hosts.index(host)}" for host in hosts),
                             "[edge]", "grouped"]),
         "group_vars/all.yml": {"motd": "This is {{ inventory_hostname }}", "members": hosts,
@@ -248,7 +249,7 @@ def run_step(folder, step, files, *options):
     write_files(folder, {
         "cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": exported_items()}),
         "inventory.yml": {"nodes": {"hosts": dict.fromkeys(["control-1", "node-1", "node-2"])}},
-        "settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "hosts": ["node-1"],
+        "config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "hosts": ["node-1"],
                          "own_variables": ["node_names"]},
         "nodenet-junit.xml": '<testsuites><testcase name="of an earlier run"/></testsuites>', **files})
     directories = {f"MOLECULE_{name}_DIRECTORY": str(folder) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
@@ -278,7 +279,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
 @pytest.mark.play
 @pytest.mark.parametrize(("step", "files", "options", "message"), [
     ("verify", {}, [], "Run molecule converge first"),
-    ("create", {"settings.yml": "inventory: ."}, [], "cluster is missing"),
+    ("create", {"config/settings.yml": "inventory: ."}, [], "cluster is missing"),
     ("verify", {}, ["--skip-tags=all"], "before it ran the step"),
     ("destroy", {}, ["--tags=other"], "before it ran the step")])
 def test_a_run_that_tests_nothing_replaces_the_junit_file(tmp_path, step, files, options, message):

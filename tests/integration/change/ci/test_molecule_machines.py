@@ -26,7 +26,7 @@ def test_the_connections_of_the_real_inventory_are_compared(tmp_path):
         "group_vars/all.yml": {"ansible_host": "172.18.0.11"},
         "group_vars/controller.yml": {"ansible_connection": "not.installed.plugin"},
         "site.yml": [{"hosts": "all"}, {"hosts": "nodes", "roles": ["metal.nodenet.node"]}],
-        "settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "playbook": "site.yml"}})
+        "config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "playbook": "site.yml"}})
     directories = {f"MOLECULE_{name}_DIRECTORY": str(tmp_path) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
     plan = make_plan(exported_items(), Scenario(directories, print).host_variables(), Settings())
     [warning] = plan.warnings

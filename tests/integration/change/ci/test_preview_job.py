@@ -31,7 +31,7 @@ def repository(tmp_path):
         item["metadata"]["namespace"] = "store"
     write_files(folder, {
         "cluster.nodenet.yml": {"plugin": "metal.nodenet.cluster", "kubeconfig": "not-in-the-repository"},
-        "molecule/nodenet/settings.yml": {"inventory": "cluster.nodenet.yml", "cluster": "cluster.json"},
+        "molecule/nodenet/config/settings.yml": {"inventory": "cluster.nodenet.yml", "cluster": "cluster.json"},
         "cluster.json": json.dumps({"kind": "List", "items": items}),
         f"{APPS}/web.in": TEMPLATE, f"{APPS}/db.in": TEMPLATE})
     git(folder, "init", "--quiet")

@@ -147,7 +147,7 @@ def test_the_inventory_and_saved_rules_are_decrypted(nft_node, tmp_path, packing
 
     offline("verify").failed("this run has no vault password")
     assert "1 node: 1 ok" in offline("verify", WITH_PASSWORD).ok().flat
-    offline("explain", WITH_PASSWORD, source="node1", service="default/web0").failed("lack the output of: nft list")
+    offline("explain", WITH_PASSWORD, source="node1", destination="default/web0").failed("lack the output of: nft list")
     assert "10.244.1.5" in (tmp_path / ".nodenet/explain.html").read_text()
 
 

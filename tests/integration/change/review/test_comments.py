@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import service_in
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.foreign_rules import takes_packets
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.module_changes import with_options
@@ -24,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.r
 from support.harness.node import node
 from support.readers.markdown import MARKUP, markup_in, text_of
 from support.samples.builders import endpoint_slice, service
-from support.samples.reports import record
+from support.samples.reports import diff_fields, record
 
 CLUSTER = {"layout": "1.37", "node_name": "node1", "families": ["ipv4"],
            "services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
@@ -67,7 +68,7 @@ def test_foreign_and_hand_edited_rules_in_a_plan(tmp_path):
     record(tmp_path, "node1", **with_options("kube_nat_chains", arguments, result))
     fleet = read_fleet(tmp_path, ["node1"], {})
     markdown = format_markdown(fleet, {})
-    for report in (markdown, render_page(plan_page(fleet, {})), "\n".join(format_table(fleet, details=True))):
+    for report in (markdown, render_page(plan_page(fleet, {})), "\n".join(format_table(fleet))):
         assert "\x1b" not in report
         assert "# <b>" not in report.replace(r"\n# <b>", "")
     assert r'--comment "a\x1b[2J\n```\n# <b>/x"' in markdown
@@ -78,10 +79,11 @@ def test_no_text_becomes_markup_in_the_plan(tmp_path, text):
     def markdown(name):
         host = name.replace("/", "")
         fields = dict.fromkeys(("text", "service", "protocol", "destination", "source"), name)
-        traffic = {"count": 1, "effects": {"dropped": 1}, "changes": [{"effects": ["dropped"], **fields}]}
+        traffic = {"count": 1, "effects": {"dropped": 1},
+                   "changes": [{"effects": ["dropped"], "subject": name, "loss": True, **fields}]}
         record(tmp_path, host, changed=True, warnings=[name], traffic=traffic,
                option_changes=[{"name": "interface_filter", "before": name, "after": name}],
-               diff=[{"before_header": name, "after_header": name, "before": "", "after": name}])
+               **diff_fields(DiffEntry(name, [Section("", [], name.splitlines())])))
         fleet = read_fleet(tmp_path, [host, "lost"], {"lost": name})
         fleet.moved[name] = [host]
         return format_markdown(fleet, {"source": name})

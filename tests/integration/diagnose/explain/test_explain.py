@@ -188,7 +188,7 @@ def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
 def _write_inventory(hosts: Hosts, tmp_path: Path) -> None:
     nodes = {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}
     write_inventory(tmp_path, nodes, node_name="node{{ inventory_hostname[-1] }}", ansible_become=False,
-                    source="shop/cart", service="default/web2", destination={"of": "another role"},
+                    source="shop/cart", destination="default/web2", service={"of": "another role"},
                     nodenet_cluster_file=str(tmp_path / "cluster.json"))
 
 
@@ -198,8 +198,16 @@ def test_the_playbook_with_live_nodes(hosts: Hosts, tmp_path: Path) -> None:
     run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True,
                        ansible_netns_name="{{ namespaces[inventory_hostname] }}",
                        namespaces={f"host{number}": hosts[f"node{number}"].name for number in NUMBERS}).ok()
-    _check(run.flat, "Answer: Yes.", "That agrees", "The variable destination is not used, because service is set")
+    _check(run.flat, "Answer: Yes.", "That agrees")
     assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 6, False)
+
+
+@pytest.mark.slow
+@pytest.mark.play
+def test_a_question_for_a_service_is_not_answered_for_the_destination(hosts: Hosts, tmp_path: Path) -> None:
+    _write_inventory(hosts, tmp_path)
+    run_playbook(tmp_path, "metal.nodenet.explain", service="default/web1").failed(
+        "The variable service is no longer read. Use -e destination=default/web1")
 
 
 @pytest.mark.slow

@@ -76,7 +76,7 @@ def fleet_with(privileges, node, folder):
 
 @pytest.mark.play
 @pytest.mark.parametrize(("playbook", "variables"), [
-    ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "service": "default/web0"}), ("plan", {}),
+    ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "destination": "default/web0"}), ("plan", {}),
     pytest.param("apply", {}, marks=pytest.mark.ci), ("prepare", {}), ("nftables_readiness", {}), ("rollback", {}),
     ("remove", {}), ("ipvs_cleanup", {})])
 def test_each_playbook_names_become(nft_node, folder, playbook, variables):

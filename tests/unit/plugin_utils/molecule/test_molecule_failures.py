@@ -117,7 +117,8 @@ def test_the_first_failure_stays(files):
 def test_bad_input_replaces_the_review_of_an_earlier_run(files, tmp_path, monkeypatch):
     monkeypatch.setattr("os.geteuid", lambda: 0)
     files.save(NO_LOSS._replace(tests="Verify has passed"))
-    (tmp_path / "settings.yml").write_text("inventory: .")
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/settings.yml").write_text("inventory: .")
     folders = {"MOLECULE_SCENARIO_DIRECTORY": tmp_path, "MOLECULE_PROJECT_DIRECTORY": tmp_path,
                "MOLECULE_EPHEMERAL_DIRECTORY": tmp_path / "work", "NODENET_BASE": "main"}
     with pytest.raises(ScenarioError):

@@ -89,7 +89,7 @@ def test_an_address_in_two_variables_is_not_blamed_on_the_network(tmp_path, monk
     raw = {f"calico_nat_floating_ip_mappings__{suffix}": [{"external": ADDRESS, "internal": pod}]
            for suffix, pod in zip("ab", PODS)}
     write_json(tmp_path / "host_variables.json", {"node-1": read_host("node-1", raw, Templar(DataLoader()))})
-    write_files(tmp_path, {"settings.yml": {"inventory": ".", "cluster": "."}})
+    write_files(tmp_path, {"config/settings.yml": {"inventory": ".", "cluster": "."}})
     monkeypatch.setattr(Checkout, "run_playbook", lambda *_arguments: "")
     with pytest.raises(ScenarioError, match=r"^node-1: \w+__b\[0\] contradicts \w+__a\[0\]"):
         Checkout(tmp_path, tmp_path, tmp_path, print).read_hosts()

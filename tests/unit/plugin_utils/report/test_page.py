@@ -75,13 +75,6 @@ def test_a_diff_over_the_limit_has_a_summary() -> None:
     assert not chain.lines
 
 
-def test_a_diff_of_an_earlier_release_is_shown_whole():
-    entry = {"before_header": "ipv4 nat", "after_header": "ipv4 nat", "before": "# A\n", "after": "# A\n-A A -j 1\n"}
-    [chain] = changed_chains(DiffEntry.from_json(entry, None))
-    assert chain.lines == [(" ", "# A"), ("+", "-A A -j 1")]
-    assert DiffEntry.from_json(entry, None).to_json() == entry
-
-
 # --- traffic ---
 
 def changes(folder: Path, *parts: Part, **fields: Any) -> Any:

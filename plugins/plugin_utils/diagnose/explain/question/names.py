@@ -25,8 +25,6 @@ _ADDRESS_AND_PORT = re.compile(r"(?:\[(.*)\]|([0-9.]+)):([^:]*)")
 class Target(NamedTuple):
     """The destination as the user has written it. It has a name or an address."""
 
-    #: The option that has it, for messages.
-    option: str
     #: A name, a number with or without a protocol, or empty.
     port: str
     #: ``Service`` or ``Pod``. Empty stands for a Service, or else a pod.
@@ -49,7 +47,7 @@ class Target(NamedTuple):
 
     def error(self, text: str) -> ValueError:
         """Return an error about the destination."""
-        return ValueError(f"{self.option}: {text}")
+        return ValueError(f"destination: {text}")
 
 
 class Names(NamedTuple):
@@ -62,12 +60,9 @@ class Names(NamedTuple):
     address: str = ""
 
 
-def parse_names(source: str, destination: str = "", service: str = "") -> Names:
-    """Return the parts of the options. ``service`` is another name for ``destination``. Raises ``ValueError``."""
-    if destination and service and destination != service:
-        raise ValueError(f"destination: {short_repr(destination)} differs from service, which is "
-                         f"{short_repr(service)}. Both name the same thing, so set only one")
-    names = Names(_parse_target("service" if service else "destination", service or destination))
+def parse_names(source: str, destination: str) -> Names:
+    """Return the parts of the options. Raises ``ValueError``."""
+    names = Names(parse_target(destination))
     if canonical(source):
         return names._replace(address=canonical(source))
     parts = source.split("/")
@@ -77,32 +72,33 @@ def parse_names(source: str, destination: str = "", service: str = "") -> Names:
     return names._replace(pod_namespace=parts[0], pod=parts[1]) if len(parts) == 2 else names._replace(node=source)
 
 
-def _parse_target(option: str, text: str) -> Target:
+def parse_target(text: str) -> Target:
+    """Return the parts of a destination. Raises ``ValueError``."""
     match = _ADDRESS_AND_PORT.fullmatch(text)
     if match and (address := canonical(match[1] or match[2] or "")):
-        target = Target(option, match[3].lower(), address=address)
+        target = Target(match[3].lower(), address=address)
         if not target.numbered_port:
             raise target.error(f"the port {short_repr(match[3])} is not a number from 1 to 65535, alone or with /tcp, "
                                "/udp or /sctp")
         if not identifies_host(address) and not is_loopback(address):
             raise target.error(f"{address} does not identify a host. For a node, give its address in the cluster")
         return target
-    return _parse_name(option, text)
+    return _parse_name(text)
 
 
-def _parse_name(option: str, text: str) -> Target:
+def _parse_name(text: str) -> Target:
     name, _colon, port = text.partition(":")
-    host = Target(option, port.lower(), host_name=name.lower())
+    host = Target(port.lower(), host_name=name.lower())
     if host.numbered_port and host.host_name == "localhost":
-        return Target(option, host.port, address="127.0.0.1")
+        return Target(host.port, address="127.0.0.1")
     if host.numbered_port and _HOST_NAME.fullmatch(host.host_name):
         return host
     parts = name.split("/")
     kind = _KINDS[parts.pop(0)] if len(parts) == 3 and parts[0] in _KINDS else ""
     if len(parts) != 2 or not all(map(is_name, parts)) or canonical(parts[0]):
-        raise ValueError(f"{option}: {short_repr(text)} is not NAMESPACE/NAME, NAMESPACE/NAME:PORT, DNS-NAME:PORT, "
-                         f"ADDRESS:PORT or [IPV6-ADDRESS]:PORT. Example: -e {option}=default/web")
-    return Target(option, port.lower(), kind, parts[0], parts[1])
+        raise ValueError(f"destination: {short_repr(text)} is not NAMESPACE/NAME, NAMESPACE/NAME:PORT, "
+                         "DNS-NAME:PORT, ADDRESS:PORT or [IPV6-ADDRESS]:PORT. Example: -e destination=default/web")
+    return Target(port.lower(), kind, parts[0], parts[1])
 
 
 def canonical(text: str) -> str:

@@ -96,7 +96,7 @@ def _select_port(lookup: Lookup, service: ProxyObject) -> tuple[str, int, str]:
     if not matching:
         raise target.error(f"{name} has no port {short_repr(target.port)}. It has: {titles}")
     if len(matching) > 1:
-        lookup.notes.append(f"The Service has the ports {titles}. Select another one with {target.option}={name}:PORT")
+        lookup.notes.append(f"The Service has the ports {titles}. Select another one with destination={name}:PORT")
     return matching[0]
 
 
