@@ -189,6 +189,17 @@ def test_incomplete_gzip_data_is_refused(tmp_path: Path) -> None:
         read_items(tmp_path / "c.gz")
 
 
+@pytest.mark.parametrize(("data", "message"), [
+    (gzip.compress(b"{}") + b"more", "cannot be read: Not a gzipped file"),
+    (gzip.compress(b"{}")[:-8] + bytes(8), "cannot be read: CRC check failed"),
+    ("{}".encode("utf-16")[:-1], "It begins like utf-16-le, but is damaged or cut off"),
+    (b"\xfd7zXZ\0", "is compressed with xz")], ids=range(4))
+def test_damaged_or_unknown_packing_is_named(tmp_path: Path, data: bytes, message: str) -> None:
+    (tmp_path / "c").write_bytes(data)
+    with pytest.raises(ClusterFileError, match=message):
+        read_items(tmp_path / "c")
+
+
 # --- foreign rules and sets ---
 
 def test_a_jump_with_a_line_break_is_deleted_by_its_number() -> None:

@@ -74,7 +74,7 @@ def decompress(path: str, data: bytes, warnings: list[str] | None = None) -> byt
 
 
 def parse_json(path: str, data: bytes, trusted: bool = False) -> list[Any]:
-    """Return the JSON documents in a file, and reject objects in which a key appears twice: a parser would ignore one.
+    """Return the JSON documents in UTF-8, and reject objects in which a key appears twice: a parser would ignore one.
 
     ``trusted``: the collection wrote the data, so there are no such keys. Without this check, parsing is several times
     as fast. Raises :class:`ClusterFileError`.
@@ -82,7 +82,7 @@ def parse_json(path: str, data: bytes, trusted: bool = False) -> list[Any]:
     decoder = json.JSONDecoder(object_pairs_hook=None if trusted else _unique_keys, parse_constant=_reject_constant)
     documents = []
     try:
-        text = data.decode(json.detect_encoding(data), "surrogatepass")
+        text = data.decode()
         end = _end_of_space(text, 0)
         while end < len(text):
             document, end = decoder.raw_decode(text, end)

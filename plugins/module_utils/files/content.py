@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
+import gzip
+import io
 import json
 import os
 import re
 import zlib
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from . import limits
@@ -18,8 +19,8 @@ GZIP_MAGIC = b"\x1f\x8b"
 VAULT_MAGIC = b"$ANSIBLE_VAULT;"
 NO_MEMORY = "does not fit into the memory of this process"
 _OTHER_MAGIC = {b"\xfd7zXZ\0": "xz", b"BZh9": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"PK\x03\x04": "zip"}
-#: Bytes that are decompressed in one step. They can expand by a factor of 1,000.
-_STEP = 1 << 14
+#: A terminal inside a terminal doubles the carriage return.
+_LINE_END = re.compile(r"\r(?:\r?\n)?")
 _HIDDEN = "***HIDDEN***"
 _hidden_address = re.compile(r'(?:"(?:clusterIP|address)": *"|(?:-[sdrtu]|--to-destination|addr|inet|dnat to) )'
                              + re.escape(_HIDDEN)).search
@@ -86,24 +87,22 @@ def read_bytes(path: str) -> bytes:
 
 
 def to_utf8(data: bytes) -> bytes:
-    """Return content without compression, byte order mark and carriage returns. Raises :class:`InputError`."""
+    """Return content without compression, byte order mark and carriage returns. Raises :class:`InputError`.
+
+    The encodings are those that ``json.loads`` takes. Bytes that are not UTF-8 are kept.
+    """
     for magic, name in _OTHER_MAGIC.items():
         if data.startswith(magic):
             raise InputError(f"is compressed with {name}. Unpack it, or use gzip")
     try:
         if data.startswith(GZIP_MAGIC):
             data = _gunzip(data)
-        encoding = json.detect_encoding(data)
-        if encoding != "utf-8":
-            data = data.decode(encoding).encode()
-    except UnicodeError:
-        raise InputError(f"is not valid text. It begins like {encoding}, but is damaged or cut off") from None
+        text = data.decode(json.detect_encoding(data), "surrogateescape")
+        return _LINE_END.sub("\n", text).encode("utf-8", "surrogateescape")
+    except UnicodeDecodeError as error:
+        raise InputError(f"is not valid text. It begins like {error.encoding}, but is damaged or cut off") from None
     except MemoryError:
         raise InputError(NO_MEMORY) from None
-    if b"\r" in data:
-        # A terminal inside a terminal doubles the carriage return.
-        data = data.replace(b"\r\r\n", b"\n").replace(b"\r\n", b"\n").replace(b"\r", b"\n")
-    return data
 
 
 def read_text(path: str) -> str:
@@ -120,28 +119,14 @@ def check_not_redacted(text: str) -> None:
 
 
 def _gunzip(data: bytes) -> bytes:
-    """Decompress data. Large content is only measured at first, so that a refusal needs little memory."""
-    parts, size, kept = [], 0, limits.FILE_BYTES // 8
-    for part in _inflate(data):
-        size += len(part)
-        if size > limits.FILE_BYTES:
-            raise InputError(f"has more than {limits.FILE_BYTES} bytes after decompression")
-        if size <= kept:
-            parts.append(part)
-    return b"".join(parts if size <= kept else _inflate(data))
-
-
-def _inflate(data: bytes) -> Iterator[bytes]:
-    stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
     try:
-        for start in range(0, len(data), _STEP):
-            rest = data[start:start + _STEP]
-            while rest := rest.lstrip(b"\0") if stream.eof else rest:
-                if stream.eof:
-                    stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
-                yield stream.decompress(rest)
-                rest = stream.unused_data
-    except zlib.error as error:
+        # Seeking measures the content without keeping it, so a refusal needs little memory.
+        with gzip.open(io.BytesIO(data)) as file:
+            if file.seek(limits.FILE_BYTES + 1) > limits.FILE_BYTES:
+                raise InputError(f"has more than {limits.FILE_BYTES} bytes after decompression")
+            file.seek(0)
+            return file.read()
+    except EOFError:
+        raise InputError("cannot be read: the gzip data is incomplete") from None
+    except (OSError, zlib.error) as error:
         raise InputError(f"cannot be read: {error}") from None
-    if not stream.eof:
-        raise InputError("cannot be read: the gzip data is incomplete")

@@ -15,6 +15,7 @@ import zipfile
 EDITS = {
     "plain": lambda text: text,
     "crlf": lambda text: text.replace("\n", "\r\n"),
+    "terminal in a terminal": lambda text: text.replace("\n", "\r\r\n"),
     "trailing space": lambda text: text.replace("\n", "  \n"),
     "spaces": lambda text: text.expandtabs(3),
     "indented": lambda text: textwrap.indent(text, "    "),

@@ -28,6 +28,7 @@ from ....module_utils.files.content import GZIP_MAGIC, InputError, InputFile
 from ....module_utils.messages import one_line, short_repr
 from .layouts import is_bundle_archive, may_be_needed
 
+#: tarfile's mode ``r:*`` would bypass ``_SmallReads``, and take minutes to try lzma on a large file of zeros.
 _OPENERS: dict[bytes, Callable[..., Any]] = {GZIP_MAGIC: gzip.open, b"\xfd7zXZ\0": lzma.open, b"BZh": bz2.open}
 _ZIP_MAGIC = b"PK\x03\x04"
 _ERRORS = (OSError, EOFError, ValueError, RuntimeError, zlib.error, lzma.LZMAError, tarfile.TarError,
