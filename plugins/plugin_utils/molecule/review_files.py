@@ -9,7 +9,6 @@ and the first lines say whether the run has passed, or else why not.
 
 from __future__ import annotations
 
-import html
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -17,12 +16,14 @@ from typing import Any, NamedTuple
 from ...module_utils.messages import printable
 from ..change.report.containers import NAME
 from ..common.report.markdown import FOLD, UNFOLD, as_text, bullets, code_block
+from ..common.report.page.render import render_template
 from .checkout import Checkout, read_json
 from .failure import Failure
 from .isolation import write_json
 
 #: The lines of details that the files have, and how many they show without a fold.
 _MOST_LINES, _MOST_OPEN_LINES = 60, 4
+_TEMPLATE = Path(__file__).with_name("result.html.j2")
 _EMPTY_PAGE = ('<!doctype html>\n<html lang="en"><meta charset="utf-8"><title>Molecule</title>\n'
                "<header></header></html>\n")
 
@@ -93,18 +94,15 @@ class ReviewFiles:
         write_json(self._state, result._asdict())
         (cause, *advice), details = result.cause, list(map(printable, Failure(*result.failure).details[:_MOST_LINES]))
         writers = _sentences(result.writer_changes)
-        markdown, page = _formats_of_details(details)
+        is_folded = len(details) > _MOST_OPEN_LINES
         _write(self.path, [f"# {result.title}", "", *(f"> **Warning:** {as_text(text)}.\n" for text in writers),
                            f"**{as_text(cause)}**", "",
                            *(f"{as_text(text)}\n" for text in advice),
-                           *markdown, *bullets(result.remarks), "", result.markdown])
-        before, header, after = (result.page or _EMPTY_PAGE).partition("<header>")
-        _write(self.path.with_suffix(".html"), [
-            before + header, f"<h1>{result.title}</h1>",
-            *(f'<p class="card alarm"><strong>Warning:</strong> {html.escape(text)}.</p>' for text in writers),
-            f"<p><strong>{html.escape(cause)}</strong></p>",
-            *(f"<p>{html.escape(text)}</p>" for text in advice),
-            *page, *(f"<p>{html.escape(text)}</p>" for text in result.remarks), after])
+                           *_markdown_of_details(details, is_folded), *bullets(result.remarks), "", result.markdown])
+        block = render_template(_TEMPLATE, result=result, writers=writers, details=details, is_folded=is_folded)
+        # The role has rendered its page in another process, before the result was known.
+        page = (result.page or _EMPTY_PAGE).replace("<header>", f"<header>\n{block}", 1)
+        _write(self.path.with_suffix(".html"), [page])
 
     def add_failure(self, step: str, failure: Failure) -> None:
         """Save why a step has failed, unless an earlier one has."""
@@ -120,15 +118,10 @@ class ReviewFiles:
             self.save(result._replace(**fields))
 
 
-def _formats_of_details(lines: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return traces or output as lines of Markdown and of HTML."""
-    if not lines:
-        return [], []
-    markdown, page = code_block("text", lines), f"<pre>{html.escape(chr(10).join(lines))}</pre>"
-    if len(lines) <= _MOST_OPEN_LINES:
-        return markdown, [page]
-    title = "<summary>Details of the failure</summary>"
-    return [FOLD, title, "", *markdown, "", UNFOLD, ""], [FOLD, title, page, UNFOLD]
+def _markdown_of_details(lines: Sequence[str], is_folded: bool) -> list[str]:
+    """Return traces or output as lines of Markdown."""
+    block = code_block("text", lines) if lines else []
+    return [FOLD, "<summary>Details of the failure</summary>", "", *block, "", UNFOLD, ""] if is_folded else block
 
 
 def _write(path: Path, lines: Sequence[str]) -> None:

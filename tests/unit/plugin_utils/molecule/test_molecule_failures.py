@@ -106,6 +106,14 @@ def test_another_writer_of_services_stands_before_the_verdict(files):
     assert page.index("Not kube-proxy") < page.index("no loss")
 
 
+@pytest.mark.parametrize(("lines", "is_folded"), [(4, False), (5, True)])
+def test_the_page_escapes_the_details_and_folds_long_ones(files, lines, is_folded):
+    files.add_failure("verify", Failure("it fails", details=["<b>"] * lines))
+    page = files.path.with_suffix(".html").read_text()
+    assert "<pre>" + "\n".join(["&lt;b&gt;"] * lines) + "</pre>" in page
+    assert ("<details>" in page, "<details>" in files.path.read_text()) == (is_folded, is_folded)
+
+
 def test_the_first_failure_stays(files):
     files.save(NO_LOSS)
     files.add_failure("idempotence", Failure("it changes"))
