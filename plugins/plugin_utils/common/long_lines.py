@@ -13,7 +13,10 @@ _LONGEST = 125
 
 
 def quoted(text: str, indent: int) -> str:
-    """Return a text as a YAML scalar. ``indent``: the number of spaces before further lines."""
+    """Return a text as a YAML scalar. ``indent``: the number of spaces before further lines.
+
+    PyYAML breaks lines only at spaces, which a list of paths does not have.
+    """
     lines = [""]
     for character in text:
         escaped = json.dumps(character, ensure_ascii=False)[1:-1]

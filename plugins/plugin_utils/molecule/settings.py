@@ -68,7 +68,7 @@ def find_settings(scenario: Path) -> Path:
 def read_settings(path: Path, project: Path) -> Settings:
     """Return the settings, with paths that start at the directory ``project``. Raises ``ScenarioError``."""
     try:
-        content = yaml.safe_load(path.read_text(encoding="utf-8"))
+        content = yaml.safe_load(path.read_bytes())
     except (OSError, ValueError, yaml.YAMLError) as error:
         raise ScenarioError(f"cannot read {path}: {yaml_problem(error)}") from None
     if not isinstance(content, dict):

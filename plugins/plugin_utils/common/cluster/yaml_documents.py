@@ -17,11 +17,11 @@ from functools import lru_cache
 from typing import Any
 
 import yaml
+from ansible.module_utils.common.yaml import SafeLoader
 
 from ....module_utils.files import limits
 from ....module_utils.messages import one_line, short_repr
 
-_SafeLoader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TAG = "tag:yaml.org,2002:"
 #: The types of scalars other than texts.
 _TYPES = tuple(_TAG + name for name in ("null", "bool", "int", "float"))
@@ -51,7 +51,7 @@ def yaml_problem(error: Exception) -> str:
 
 class _Reader:
     def __init__(self, data: bytes, last_key_wins: bool) -> None:
-        self.next_event = _SafeLoader(data).get_event
+        self.next_event = SafeLoader(data).get_event
         self._last_key_wins = last_key_wins
         #: Value and size by anchor. None while the value is being read.
         self._anchors: dict[str, tuple[Any, int] | None] = {}
@@ -144,7 +144,7 @@ def _scalar(event: Any) -> Any:
 @lru_cache(maxsize=4096)
 def _plain(text: str) -> Any:
     """Return the value of a scalar without quotes. For kubectl, dates and numbers such as ``22:22`` are texts."""
-    resolvers = _SafeLoader.yaml_implicit_resolvers.get(text[:1], ())
+    resolvers = SafeLoader.yaml_implicit_resolvers.get(text[:1], ())
     tag = next((tag for tag, pattern in resolvers if tag in _TYPES and pattern.match(text)), None)
     if tag and ":" not in text:
         with suppress(ValueError, LookupError):
@@ -157,7 +157,7 @@ def _plain(text: str) -> Any:
 
 
 def _construct(tag: str, text: str) -> Any:
-    return _SafeLoader.yaml_constructors[tag](yaml.constructor.SafeConstructor(), yaml.ScalarNode(tag, text))
+    return SafeLoader.yaml_constructors[tag](yaml.constructor.SafeConstructor(), yaml.ScalarNode(tag, text))
 
 
 def _error(event: Any, text: str) -> Exception:

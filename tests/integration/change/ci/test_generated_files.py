@@ -37,6 +37,11 @@ def test_long_values_are_broken_and_stay_the_same(tmp_path, ci):
     assert json.loads(values["NODENET_VARIABLES"])["nodenet_proposed"] == PREVIEW["nodenet_proposed"]
 
 
+def test_a_long_value_without_spaces_is_broken(tmp_path):
+    additions = generate(tmp_path, "github", ["inventories/" * 20 + "hosts"])
+    assert max(len(line) for text in additions.files.values() for line in text.splitlines()) <= 160
+
+
 @pytest.mark.slow
 @pytest.mark.play
 @pytest.mark.ci

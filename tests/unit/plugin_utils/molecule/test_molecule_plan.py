@@ -215,8 +215,9 @@ def test_names_that_go_into_commands_are_checked():
     ("{inventory: ., cluster: ., host: [a]}", "host. Supported"),
     ("{inventory: ., cluster: ., max_hosts: 0}", "max_hosts: 0 is not a positive number"),
 ])
-def test_wrong_settings_are_named(tmp_path, text, message):
-    (tmp_path / "settings.yml").write_text(text)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_wrong_settings_are_named(tmp_path, text, message, encoding):
+    (tmp_path / "settings.yml").write_text(text, encoding=encoding)
     with pytest.raises(ScenarioError, match=message):
         read_settings(tmp_path / "settings.yml", tmp_path)
 
