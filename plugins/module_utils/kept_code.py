@@ -3,6 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Keeps the archive of the code and its bytecode on a node, so that later modules neither receive nor compile it.
 
+The node agent uses the bytecode, too, but never writes here.
+
 The files are in ``/run``, so they need no writable disk, and a reboot removes them. Their names begin with the hash of
 the archive. A file that is damaged, or that others could have written, counts as missing. Errors only cost time.
 """
@@ -30,13 +32,17 @@ _DIGEST_SIZE = hashlib.sha256().digest_size
 def read_archive(sha256: str) -> CodeArchive | None:
     """Return the kept archive with this hash, if there is one."""
     data = _read(f"{sha256}.pyz")
-    return CodeArchive(data) if hashlib.sha256(data).hexdigest() == sha256 else None
+    if hashlib.sha256(data).hexdigest() != sha256:
+        return None
+    archive = CodeArchive(data)
+    archive.sha256 = sha256
+    return archive
 
 
 def read_bytecode(sha256: str) -> dict[str, bytes]:
     """Return what this version of Python has compiled of an archive."""
     name = _bytecode_name(sha256)
-    data = _read(name)
+    data = memoryview(_read(name))
     digest, content = data[:_DIGEST_SIZE], data[_DIGEST_SIZE:]
     return dict(marshal.loads(content)) if digest == _digest(name, content) else {}
 
@@ -70,8 +76,10 @@ def _bytecode_name(sha256: str) -> str:
     return f"{sha256}.{MAGIC_NUMBER.hex()}.bytecode"
 
 
-def _digest(name: str, content: bytes) -> bytes:
-    return hashlib.sha256(name.encode() + content).digest()
+def _digest(name: str, content: bytes | memoryview) -> bytes:
+    digest = hashlib.sha256(name.encode())
+    digest.update(content)
+    return digest.digest()
 
 
 def _is_usable() -> bool:

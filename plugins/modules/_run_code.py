@@ -103,6 +103,8 @@ def _run(archive: CodeArchive, request: dict[str, Any]) -> None:
         gc.enable()
         entry.main()
     finally:
+        # Python would search all objects for cycles when it exits.
+        gc.freeze()
         sys.meta_path.remove(archive)
         if request["kept"] == kept_code.DELETE:
             kept_code.delete_all()

@@ -154,9 +154,12 @@ def archive_hash(path: str) -> str:
     """Return the SHA-256 of an installed agent; ``ABSENT`` if there is none that can be read."""
     try:
         with open(path, "rb") as file:
-            return hashlib.sha256(file.read()).hexdigest()
+            data = file.read()
     except OSError:
         return ABSENT
+    # Usually this code runs from the same archive, and a comparison is faster than a hash.
+    running: Any = __spec__.loader
+    return str(running.sha256) if data == getattr(running, "data", None) else hashlib.sha256(data).hexdigest()
 
 
 def install(state_dir: StateDir, sent: str | None, sha256: str) -> str:

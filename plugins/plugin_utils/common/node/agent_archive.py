@@ -35,9 +35,12 @@ if sys.version_info < (3, 9):
     sys.exit("The node agent needs Python 3.9 or newer, but %s is %s" % (sys.executable, sys.version.split()[0]))
 
 from nodenet.module_utils.code_archive import CodeArchive
+from nodenet.module_utils.kept_code import read_bytecode
 
 with open(__loader__.archive, "rb") as file:
-    CodeArchive(file.read()).install()
+    archive = CodeArchive(file.read())
+archive.bytecode.update(read_bytecode(archive.sha256))
+archive.install()
 
 from nodenet.module_utils.commands.cli import main
 

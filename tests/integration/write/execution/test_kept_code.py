@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import marshal
 import os
 import shutil
 import subprocess
@@ -16,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils import kept_code
 from ansible_collections.metal.nodenet.plugins.module_utils.code_archive import NEEDS_ARCHIVE, REQUEST, CodeArchive
 from ansible_collections.metal.nodenet.plugins.modules import _run_code
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_archive import (
+    agent_archive,
     archive_as_text,
     archive_sha256,
 )
@@ -113,6 +115,28 @@ def test_old_copies_are_deleted(folder):
         os.utime(folder / f"{archive.sha256}.pyz", (version, version))
         hashes.append(archive.sha256)
     assert sorted(path.name.partition(".")[0] for path in folder.iterdir()) == sorted(hashes[2:] * 2)
+
+
+def test_the_agent_uses_kept_bytecode_that_can_be_trusted_and_writes_none(tmp_path, folder):
+    def status():
+        script = 'mount --bind "$0" /run; exec "$@"'
+        return subprocess.run(["unshare", "--mount", "sh", "-ec", script, folder.parent, sys.executable, "-IS", agent,
+                               "--state-dir", tmp_path / "state", "status"], capture_output=True, check=True).stdout
+
+    data, sha256 = agent_archive()
+    agent = tmp_path / "agent.pyz"
+    agent.write_bytes(data)
+    from_source = status()
+    assert not folder.exists()
+    code = compile("def main(): print('kept')", "cli.py", "exec")
+    kept_code.keep_bytecode(sha256, {"nodenet/module_utils/commands/cli.py": marshal.dumps(code)})
+    assert status() == b"kept\n"
+    bytecode = next(folder.iterdir())
+    bytecode.chmod(0o666)
+    assert status() == from_source
+    bytecode.chmod(0o600)
+    flip_a_byte(bytecode)
+    assert status() == from_source
 
 
 class Site:
