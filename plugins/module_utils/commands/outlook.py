@@ -6,14 +6,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from functools import lru_cache, partial
-from typing import Any
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
 
 from ..cluster.lenient import value_at
-from ..expectations.layout import valid_networks
-from ..expectations.node_check import NodeCheck
-from ..expectations.results import EXPECTED, TRIABLE, as_json, from_json
-from ..expectations.trials.records import TrialSet
 from ..felix.address_names import FLOATING_IPS, POOLS
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
@@ -38,20 +34,24 @@ from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, begin_whole_run, entries_in, plans_on
 from .run_module import validated_run
-from .run_objects import objects_of_run
+
+if TYPE_CHECKING:
+    from ..trace.compare.rows import ComparedRows
 
 #: A node with more routes returns only those of its own floating IPs.
 _MOST_ROUTES = 1000
 
 
 def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations: Mapping[str, Any] | None = None,
-            edits: ModuleEdits | None = None, effects: Mapping[str, Any] | None = None) -> dict[str, Any]:
+            edits: ModuleEdits | None = None, effects: Mapping[str, Any] | None = None,
+            own_rows: ComparedRows | None = None) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
     ``runs``: the modules that change rules. ``traffic`` of the result is None unless there are several, or
     ``compares_all`` lifts the limit of destinations. ``expectations``: see ``ExpectationRequest.as_argument``.
     With ``edits``, the result also has the causes of the effects. With ``effects``, it says whether the entries of
     Calico's modules have theirs; its key ``sysctls`` has those that the run sets to 1.
+    ``own_rows``: the comparison in the result of the only module, if this process has made it.
     """
     source = [validated_run(expectations["module"], expectations["options"])] if expectations else []
     whole = begin_whole_run([*runs, *source])
@@ -67,21 +67,33 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     changes = [with_surroundings(change, whole.node) for change in (whole.changes if is_joint else own)]
     result = outlook_of(whole, whole.node, None)
     if changes:
-        _add_effects(result, whole, changes, runs, compares_all, edits)
+        _add_effects(result, whole, changes, runs, compares_all, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}
     if effects is not None:
         entries = {EFFECTS: node_effects(whole.node, whole.changes, effects["sysctls"]).to_text(),
                    "moves_jump": bool(runs) and any(map(_moves_jump, whole.changes))}
     if expectations:
-        request, objects = from_json(expectations["request"]), objects_of_run(whole.node, *source[0])
-        paths = {EXPECTED: as_json(NodeCheck(whole, request, objects).paths())}
-        if not (runs and expectations.get("counts_triable")):
-            return {**result, **entries, **paths}
-        from ..expectations.trials.clients import count_triable
-        pod_networks = valid_networks(value_at(expectations["options"], "detect_local", "cidrs"))
-        order = TrialSet(0, pools=list(result["after"].get(POOLS, ())), pod_networks=pod_networks)
-        return {**result, **entries, **paths, TRIABLE: count_triable(whole.node, request, objects, order)}
+        entries.update(_expected(whole, expectations, source[0], list(result["after"].get(POOLS, ())), bool(runs)))
     return {**result, **entries}
+
+
+def _expected(whole: WholeRun, expectations: Mapping[str, Any], source: ModuleRun, pools: list[str],
+              has_changes: bool) -> dict[str, Any]:
+    """Return the fields about expectations. A run without any loads none of their code."""
+    from ..expectations.layout import valid_networks
+    from ..expectations.node_check import NodeCheck
+    from ..expectations.results import EXPECTED, TRIABLE, as_json, from_json
+    from ..expectations.trials.records import TrialSet
+    from .run_objects import objects_of_run
+
+    request, objects = from_json(expectations["request"]), objects_of_run(whole.node, *source)
+    paths = {EXPECTED: as_json(NodeCheck(whole, request, objects).paths())}
+    if not (has_changes and expectations.get("counts_triable")):
+        return paths
+    from ..expectations.trials.clients import count_triable
+    pod_networks = valid_networks(value_at(expectations["options"], "detect_local", "cidrs"))
+    order = TrialSet(0, pools=pools, pod_networks=pod_networks)
+    return {**paths, TRIABLE: count_triable(whole.node, request, objects, order)}
 
 
 def present_effects(sysctls: Sequence[str]) -> NodeEffects:
@@ -102,7 +114,7 @@ def _moves_jump(change: RulesChange) -> bool:
 
 
 def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[RulesChange], runs: Sequence[ModuleRun],
-                 compares_all: bool, edits: ModuleEdits | None) -> None:
+                 compares_all: bool, edits: ModuleEdits | None, own_rows: ComparedRows | None) -> None:
     """Add the joint effect and its causes, as far as they are asked for. Both need the same comparison."""
     # The daily run has no changes, and loads none of this code.
     from ..trace.compare.row_fields import describe_row, describe_rows, listed_rows
@@ -110,7 +122,7 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
     from .causes import DescribedRow, find_causes
 
     limit = ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS
-    compared = lru_cache(partial(compared_rows, changes, whole.service_of, limit))
+    compared = lru_cache(lambda: own_rows or compared_rows(changes, whole.service_of, limit))
     if compares_all or len(runs) > 1:
         result["traffic"] = describe_rows(*compared())
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Mapping
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -29,35 +29,53 @@ from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
-from ..reconcile.reconcile import own_traffic, with_traffic
+from ..reconcile.reconcile import with_traffic
 from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
+from ..reconcile.traffic import with_surroundings
 from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
+from ..trace.model.limits import MOST_DESTINATIONS
 from .internal_options import unpacked
 from .last_rules import offer_last_rules
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of
 
+if TYPE_CHECKING:
+    from ..trace.compare.rows import ComparedRows
+
 _KINDS_OF_ENTRIES = {"calico_masq": EffectKind.POOL, "floating_ip": EffectKind.FLOATING_IP,
                      "service_loop_block": EffectKind.BLOCKED_RANGE}
 
 
-class OpenResult(NamedTuple):
+class OpenResult:
     """The result of a check that still lacks its effects on connections."""
 
-    result: RunResult
-    context: RunContext
+    def __init__(self, result: RunResult, context: RunContext) -> None:
+        self.result, self.context = result, context
+        #: The comparison of the module's own rules, if :meth:`complete` has needed it.
+        self.compared: ComparedRows | None = None
 
     def complete(self, module: str, traffic: TrafficEffects | None) -> dict[str, Any]:
         """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules."""
-        traffic = traffic or own_traffic(run_plan(self.result.plans, self.context), self.context)
+        traffic = traffic or self._own_traffic()
         result = with_traffic(self.result, traffic, self.context)
         hashes = (summary.own_sha256() if summary.own_sha256 else summary.sha256
                   for summary in (plan.summary() for plan in result.plans))
         return {**result.to_json(findings_of(module, result)), OWN_SHA256: "".join(hashes),
                 WARNINGS: [printable(text_of(warning)) for warning in self.context.warnings]}
+
+    def _own_traffic(self) -> TrafficEffects:
+        # A run without changes loads no code that compares traffic.
+        from ..trace.compare.row_fields import describe_rows
+        from ..trace.compare.rows import compared_rows
+
+        plan = run_plan(self.result.plans, self.context)
+        with self.context.timer.phase("traffic"):
+            changes = (with_surroundings(change, self.context.node) for change in plan.rules_changes())
+            self.compared = compared_rows(changes, plan.service_of, MOST_DESTINATIONS)
+            return describe_rows(*self.compared)
 
 
 def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:

@@ -26,6 +26,7 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER
 from ..finding import text_of
 from ..messages import printable
+from ..netfilter.kernel import shared_reads
 from ..reconcile.context import WriteNeeded
 from ..reconcile.owner import is_followed_node
 from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
@@ -45,6 +46,7 @@ _Result = dict[str, Any]
 _FAILED = {"failed": True}
 
 
+@shared_reads.enabled()
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "int", "default": 0},
@@ -204,9 +206,10 @@ class _StepsRun:
         from .outlook import outlook
 
         runs = [validated_run(step["module"], self._options(step)) for step in changing]
+        checked = self._open_results.get(changing[0]["module"]) if len(changing) == 1 else None
         result, has_failed = outcome_of(partial(outlook, runs, bool(runs) and request["compares_all"],
                                                 request["expectations"], edits_in(self.results),
-                                                request.get("effects")), {})
+                                                request.get("effects"), checked.compared if checked else None), {})
         return None if has_failed else result
 
     def _look(self, steps: Sequence[_Step]) -> Sequence[_Step]:

@@ -19,6 +19,7 @@ from ...messages import join_first
 from ..errors import BackendError
 from ..model import FAMILIES, IPV4, Tables
 from ..rules.save_format import Dump
+from . import shared_reads
 from .iptables import BACKENDS, NFT, Iptables, base_name, tool_version
 from .native_rules import CHAIN_PREFIXES
 from .process import find_tool
@@ -88,10 +89,12 @@ def find_tools(family: str, lock_timeout: int) -> IptablesTools:
     by_backend: dict[str, Iptables] = {}
     default = ""
     for name in (base, *(f"{base}-{other}" for other in BACKENDS)):
+        if name == f"{base}-{default}":
+            continue
         save, restore = find_tool(name + "-save"), find_tool(name + "-restore")
         if save is None or restore is None:
             continue
-        found, version = tool_version(save)
+        found, version = shared_reads.version(save, tool_version)
         default = default or found
         by_backend.setdefault(found, Iptables(family, found, (save, restore, find_tool(name)), version, lock_timeout))
     if not by_backend:

@@ -20,6 +20,7 @@ from ..model import IPTABLES_TABLES, IPV4
 from ..nftables.model import NFT_FAMILIES
 from ..rules.save_format import Dump, chain_lines
 from ..rules.text import target_of
+from . import shared_reads
 from .busy import contention
 from .busy.scope import Scope
 from .busy.tool_input import parse_restore_input
@@ -96,12 +97,17 @@ class Iptables:
 
         Chains with rules that only ``nft`` can show have placeholders; see ``native_rules.py``.
         """
-        self._not_shown = []
-        dump = self._save_shown() or self._save_by_table()
         if self.backend == NFT:
-            dump = self._with_native_rules(dump)
+            dump, not_shown = shared_reads.rules(self._save, self._save_nft)
+            self._not_shown = list(not_shown)
+        else:
+            dump = self._save_shown() or self._save_by_table()
         self.check(dump, tables)
         return dump
+
+    def _save_nft(self) -> tuple[Dump, Sequence[tuple[str, str]]]:
+        self._not_shown = []
+        return self._with_native_rules(self._save_shown() or self._save_by_table()), self._not_shown
 
     def _with_native_rules(self, dump: Dump) -> Dump:
         """Replace the native rules that the commands have printed, because their texts can be wrong."""

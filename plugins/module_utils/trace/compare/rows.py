@@ -174,9 +174,13 @@ class FamilyComparison:
         return Side(self.rules.before, change.before, labels[0]), Side(self.rules.after, change.after, labels[1])
 
 
+#: The rows, the most harmful first, their comparisons, and an error.
+ComparedRows = tuple[list[tuple[Row, RowContent]], list[FamilyComparison], str]
+
+
 def compared_rows(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int,
-                  budget: Budget | None = None) -> tuple[list[tuple[Row, RowContent]], list[FamilyComparison], str]:
-    """Return the rows, the most harmful first, their comparisons, and an error. See ``traffic_of``."""
+                  budget: Budget | None = None) -> ComparedRows:
+    """Compare the rules of each family. See ``traffic_of``."""
     budget = budget or Budget(MOST_STEPS)
     try:
         comparisons = [FamilyComparison(rules, service_of, limit, budget) for rules in changes]

@@ -1,0 +1,66 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Lets the modules of one execution share the output of a command, as long as it would print the same again.
+
+Each module reads the node by itself. On a large node, ``iptables-save`` takes seconds, and so does parsing its output.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, TypeVar
+
+from .netlink import nft_generation
+from .process import BorrowedTool
+
+_Output = TypeVar("_Output")
+
+#: The last output by subject and path of a command, with the conditions of its run. None unless sharing is enabled.
+_outputs: dict[tuple[str, str], tuple[object, Any] | None] | None = None
+
+
+@contextmanager
+def enabled() -> Iterator[None]:
+    """Share outputs within this block. It must stay in one network namespace."""
+    global _outputs  # pylint: disable=global-statement
+    _outputs = {}
+    try:
+        yield
+    finally:
+        _outputs = None
+
+
+def version(path: str, read: Callable[[str], _Output]) -> _Output:
+    """Return the version of a command. It is read again after a package or an alternative has replaced the file."""
+    return _shared("version", path, lambda: _file_identity(path), lambda: read(path))
+
+
+def rules(path: str, read: Callable[[], _Output]) -> _Output:
+    """Return the rules that a command reads from nftables. They are read again after a transaction of any program."""
+    return _shared("rules", path, lambda: (_file_identity(path), nft_generation()), read)
+
+
+def _shared(subject: str, path: str, conditions: Callable[[], object], read: Callable[[], _Output]) -> _Output:
+    outputs, key = _outputs, (subject, path)
+    # The path of a borrowed command names another file.
+    if outputs is None or isinstance(path, BorrowedTool):
+        return read()
+    try:
+        # They are taken before the read, so a change during the read counts, too.
+        current = conditions()
+    except (OSError, LookupError):
+        return read()
+    last: tuple[object, _Output] | None = outputs.get(key)
+    if last is None or last[0] != current:
+        # The old rules must not stay in memory during the read.
+        last = outputs[key] = None
+        last = outputs[key] = current, read()
+    return last[1]
+
+
+def _file_identity(path: str) -> tuple[int, int, int]:
+    status = os.stat(path)
+    return status.st_dev, status.st_ino, status.st_ctime_ns

@@ -1,0 +1,72 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps of one execution do no work twice, and still see each change of the node."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import shared_reads
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
+from support.harness.node import node
+
+POOL = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
+OUTLOOK = {"compares_all": True, "expectations": None, "is_pinned": False, "is_summarised": True}
+
+
+def run_steps(agent, options, check=False, environment=None, **arguments):
+    request = [{"name": name, "module": name, "options": {**agent.options, "families": ["ipv4"], **own}}
+               for name, own in options.items()]
+    return agent.node.run_module(steps, {"steps": request, **arguments}, check, environment)
+
+
+def test_a_look_lists_the_rules_once(nft_agent, shims):
+    shims.add("iptables-save", 'echo "save $*" >>$HERE/calls; exec $REAL "$@"')
+    options = {"calico_masq": POOL, "service_loop_block": {"cidrs": ["10.96.0.0/12"]}}
+    result = run_steps(nft_agent, options, True, shims.environment, outlook=OUTLOOK)
+    assert result["outlook"]["traffic"]
+    assert Counter(shims.log("calls")) == {"save --version": 1, "save ": 1}
+
+
+@pytest.mark.parametrize("backend", ["nft", "legacy"])
+def test_a_change_by_another_program_is_seen(backend):
+    def read_around_a_change():
+        with shared_reads.enabled():
+            tool = find_tools("ipv4", 10).by_backend[backend]
+            assert "OTHER" not in tool.save(()).text
+            host.iptables("-N", "OTHER")
+            assert "OTHER" in tool.save(()).text
+
+    with node(backend) as host:
+        host.run_inside(read_around_a_change)
+
+
+def test_a_replaced_command_is_asked_again_for_its_version(tmp_path):
+    link = tmp_path / "iptables-save"
+    versions = []
+    with shared_reads.enabled():
+        for name in ("legacy", "nft"):
+            (tmp_path / name).write_text(name)
+            link.unlink(missing_ok=True)
+            link.symlink_to(name)
+            versions.append(shared_reads.version(str(link), lambda _path: link.read_text()))
+    assert versions == ["legacy", "nft"]
+
+
+def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypatch, tmp_path):
+    compare_traffic = rows.compare_traffic
+
+    def counted(*arguments):
+        with open(tmp_path / "comparisons", "a", encoding="utf-8") as file:
+            file.write("x")
+        return compare_traffic(*arguments)
+
+    run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/16"]}}, writes=1)
+    monkeypatch.setattr(rows, "compare_traffic", counted)
+    result = run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/12"]}}, True, outlook=OUTLOOK)
+    assert result["outlook"]["nodenet_causes"]["rows"]
+    assert (tmp_path / "comparisons").read_text() == "x"
