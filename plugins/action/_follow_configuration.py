@@ -15,7 +15,8 @@ from ansible.utils.display import Display
 
 from ..filter._api_access import api_access
 from ..module_utils.agent.follow.options import parse_options, split_address
-from ..module_utils.cluster.api_client import ApiError, without_credentials
+from ..module_utils.cluster.api_client import without_credentials
+from ..module_utils.cluster.api_error import ApiError
 from ..module_utils.stored.format import StateError
 from ..module_utils.stored.formats import FOLLOW_OPTIONS
 from ..modules._follow_configuration import DOCUMENTATION

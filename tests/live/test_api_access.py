@@ -19,7 +19,8 @@ from contextlib import contextmanager, suppress
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_error import ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.transport import connected

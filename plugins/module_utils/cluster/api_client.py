@@ -19,6 +19,8 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnec
 from typing import NamedTuple
 from urllib.parse import urlencode, urlsplit
 
+from .api_error import ApiError
+
 #: Seconds to wait for a connection, and for its TLS handshake.
 _TIMEOUT = 5.0
 #: A balancer or firewall that tracks flows forgets a quiet watch without such packets.
@@ -42,21 +44,6 @@ class ApiAccess(NamedTuple):
     key_file: str = ""
     #: The name in the servers' certificate, if it differs from the URLs.
     server_name: str = ""
-
-
-class ApiError(Exception):
-    """The API refused a request, or no server answered. ``status`` is 0 in the latter case."""
-
-    def __init__(self, status: int, message: str, retry_after: float = 0) -> None:
-        super().__init__(message)
-        self.status = status
-        #: Seconds until a server accepts the next request.
-        self.retry_after = retry_after
-
-    @property
-    def is_unavailable(self) -> bool:
-        """True if the server is down or overloaded, so that another kind of request would not help."""
-        return self.status in (0, 429, 502, 503)
 
 
 class ConnectionCut(ApiError):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from .api_client import ApiError
+from .api_error import ApiError
 from .calico_locks import CALICO_V1, CALICO_V3, LOCKED, TWO_STORES, Sample, locks_choose
 from .listing import RESOURCES, Listing, Pager, Resource, from_first_path
 

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from .file import object_identity
 
 if TYPE_CHECKING:
-    from .api_client import ApiError
+    from .api_error import ApiError
 
 #: The API groups of Calico, with their versions.
 CALICO_V1, CALICO_V3 = "crd.projectcalico.org/v1", "projectcalico.org/v3"

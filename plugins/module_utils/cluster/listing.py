@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from ..messages import short_repr
-from .api_client import ApiError
+from .api_error import ApiError
 from .calico_locks import CALICO_V1, CALICO_V3
 from .lenient import mapping_in
 

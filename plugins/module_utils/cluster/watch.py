@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
 from ..messages import short_repr
-from .api_client import ApiClient, ApiError, ConnectionCut
+from .api_client import ApiClient, ConnectionCut
+from .api_error import ApiError
 from .calico_groups import CalicoGroups
 from .listing import Listing, Pager, Resource, Transport, metadata_of
 

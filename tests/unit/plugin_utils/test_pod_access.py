@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 from ansible.errors import AnsibleActionFail
 from ansible_collections.metal.nodenet.plugins.module_utils import runtime_files
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_error import ApiError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access import pods as pods_module

@@ -46,3 +46,12 @@ def test_a_module_loads_no_comparison_of_traffic_and_no_reader_of_saved_nodes():
     assert "felix.floating_ips.module" in loaded
     large = ("trace.compare.rows", "trace.parse", "node_state.from_files", "reconcile.additions.plan", "kube_proxy")
     assert [name for name in loaded if name.startswith(large)] == []
+
+
+def test_a_look_loads_no_client_of_the_api_and_no_traces_of_expectations():
+    script = ("import sys\n"
+              "from ansible_collections.metal.nodenet.plugins.module_utils.commands import outlook, steps\n"
+              "print(*(name.rpartition('.module_utils.')[2] for name in sys.modules))")
+    loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
+    assert "commands.outlook" in loaded
+    assert not {"cluster.api_client", "http.client", "expectations.node_check"}.intersection(loaded)

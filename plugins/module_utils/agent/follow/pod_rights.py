@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from ...cluster.api_client import ApiClient, ApiError
+from ...cluster.api_client import ApiClient
+from ...cluster.api_error import ApiError
 from ...netfilter.errors import NetfilterError
 from ...state_dir import StateDir
 from .options import read_options

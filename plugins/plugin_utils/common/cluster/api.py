@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import closing, suppress
 from typing import Any, NamedTuple
 
-from ....module_utils.cluster.api_client import ApiError
+from ....module_utils.cluster.api_error import ApiError
 from ....module_utils.cluster.calico_groups import CalicoGroups, GroupUnavailable
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.listing import RESOURCES, ListExpired, Listing, Pager, Resource, metadata_of

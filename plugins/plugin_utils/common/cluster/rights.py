@@ -13,7 +13,8 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
-from ....module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
+from ....module_utils.cluster.api_client import ApiAccess, ApiClient
+from ....module_utils.cluster.api_error import ApiError
 from .time_limit import call_within
 
 _GROUP = "authorization.k8s.io"

@@ -17,7 +17,7 @@ from contextlib import suppress
 from queue import Empty, SimpleQueue
 from typing import Any, TypeVar
 
-from ....module_utils.cluster.api_client import ApiError
+from ....module_utils.cluster.api_error import ApiError
 from ....module_utils.cluster.file import ClusterFileError
 
 #: The default of ``total_timeout`` is the larger of these seconds and this multiple of ``timeout``. An API server

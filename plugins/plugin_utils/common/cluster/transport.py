@@ -17,7 +17,8 @@ from urllib.parse import urlencode, urljoin, urlsplit
 
 from ansible.utils.display import Display
 
-from ....module_utils.cluster.api_client import ApiError, without_credentials
+from ....module_utils.cluster.api_client import without_credentials
+from ....module_utils.cluster.api_error import ApiError
 from ....module_utils.cluster.file import ClusterFileError
 from ..libraries import controller_package
 from .api_options import ApiOptions

@@ -27,7 +27,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ....module_utils.audit.changes import LIST, WATCH, Key, LogEntry, key_of
-from ....module_utils.cluster.api_client import ApiError
+from ....module_utils.cluster.api_error import ApiError
 from ....module_utils.cluster.listing import Pager, Resource, Transport
 from ....module_utils.cluster.watch import Watcher, WatchOptions
 

@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ....module_utils.cluster.api_client import ApiError
+from ....module_utils.cluster.api_error import ApiError
 from ...common.cluster.time_limit import NoAnswer, Work
 from ...common.cluster.transport import KubeTransport
 from .manifests import CONTAINER

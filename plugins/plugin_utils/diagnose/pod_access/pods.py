@@ -17,7 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils.cluster.api_client import ApiError
+from ....module_utils.cluster.api_error import ApiError
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.listing import RESOURCES, Pager, Resource
 from ...common.cluster.api import Forbidden, list_resource

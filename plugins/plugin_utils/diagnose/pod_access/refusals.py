@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ....module_utils.cluster.api_client import ApiError
+from ....module_utils.cluster.api_error import ApiError
 from ...common.cluster.transport import KubeTransport
 from .manifests import Manifests
 from .model import Refusal

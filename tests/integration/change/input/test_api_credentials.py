@@ -17,7 +17,8 @@ from urllib.parse import parse_qsl
 import pytest
 import yaml
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_error import ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.transport import connected

@@ -25,7 +25,7 @@ from itertools import count
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import listing
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_error import ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.time_limit import TimeLimit
