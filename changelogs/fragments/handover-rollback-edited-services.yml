@@ -1,3 +1,4 @@
+---
 bugfixes:
   - >-
     Follow - the rollback of a handover keeps the present endpoints, and the follower goes on, also if a Service was
