@@ -23,24 +23,17 @@
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
-    - name: Plan the node
-      block:
-        - name: Determine the changes
-          nodenet_plan_node:
-            cluster: "{{ fleet_snapshot.path | default('') }}"
-            preview: "{{ fleet_snapshot.preview | default('') }}"
-            results_dir: "{{ nodenet_results_dir }}"
-          vars:
-            nodenet_has_look: true
-      rescue:
-        - name: Save the error
-          ansible.builtin.import_tasks: tasks/save_error.yml
+    # With run_once, Ansible skips the task once, and not for each host.
+    - name: Preview manifests instead
+      ansible.builtin.include_tasks: tasks/preview.yml
+      when: fleet_snapshot.preview is defined
+      run_once: "{{ fleet_snapshot.preview is not defined }}"
 
-    - name: Report
-      ansible.builtin.import_tasks: tasks/report.yml
-
-    - name: Fail if a node could not be planned, or if changes are not accepted
-      ansible.builtin.fail:
-        msg: "{{ fleet_report.failure }}"
-      run_once: true
-      when: fleet_report.failure | length > 0
+    - name: Review the changes
+      ansible.builtin.import_role:
+        name: metal.nodenet.node
+        rolespec_validate: false
+        public: false
+      check_mode: true
+      vars:
+        fleet_request: {is_whole_change: true, plan_name: plan}

@@ -26,6 +26,9 @@
       any_errors_fatal: true
 
     - name: Install packages, load the kernel module and set sysctls
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: metal.nodenet.node
-        tasks_from: prerequisites
+        rolespec_validate: false
+        public: false
+      vars:
+        fleet_request: {role: prerequisites}

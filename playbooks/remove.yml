@@ -8,12 +8,12 @@
 #
 # Variables: nodenet_hosts; nodenet_serial, see apply.yml; those of the role metal.nodenet.node, with the same values as
 # for apply.yml.
-- name: Check the controller
+- name: Remove
   hosts: "{{ fleet_hosts }}"
   strategy: linear
   gather_facts: false
-  any_errors_fatal: true
-  vars: &variables
+  become: true
+  vars:
     fleet_playbook: remove
     fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
   tasks:
@@ -24,35 +24,13 @@
       ansible.builtin.import_tasks: tasks/gather_facts.yml
 
     - name: Check the variables
-      metal.nodenet._change_step:
-        step: check_variables
-      run_once: true
-
-    - name: Judge the removal on all nodes, if their variables refuse losses
-      become: true
-      ansible.builtin.import_role:
-        name: metal.nodenet.node
-        tasks_from: review_removal
-        rolespec_validate: false
-        public: false
-
-- name: Remove
-  hosts: "{{ fleet_hosts }}"
-  strategy: linear
-  gather_facts: false
-  become: true
-  any_errors_fatal: true
-  serial: "{{ query('nodenet_variable', 'nodenet_serial')[0] }}"
-  vars: *variables
-  tasks:
-    - name: Start the batch
       nodenet_start:
       run_once: true
 
     - name: Remove everything
       ansible.builtin.import_role:
         name: metal.nodenet.node
-        tasks_from: remove
-
-    - name: Record the outcome
-      nodenet_outcome:
+        rolespec_validate: false
+        public: false
+      vars:
+        fleet_request: {is_whole_change: true, removes: true}

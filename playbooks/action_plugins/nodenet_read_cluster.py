@@ -7,13 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
-    HAS_SETTINGS,
-    planned_input,
-    resolve_settings,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import OF_PLAN, begin_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
     save_node_cluster,
@@ -22,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.readi
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import note_pending
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import audits_saves, wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import preview_variable
@@ -41,19 +37,22 @@ class ActionModule(Step):
         is_plan, is_audit = playbook == "plan", playbook in ("verify", "collect")
         # The old report must go even if another variable is invalid.
         report = {"hosts": self.variables.get("ansible_play_hosts_all"), "dest": dest, "audit": is_audit,
-                  "readiness": playbook == "nftables_readiness",
-                  "keep": list(filter(None, [planned_input(self.variables)]))}
+                  "readiness": playbook == "nftables_readiness"}
         run_action(self, "plan_report", {**report, "begin": True}, self.variables.raw)
         check_playbook_values(self.variables)
-        note_pending(report, self.variables, can_connect=playbook == "verify")
-        is_preview = is_plan and bool(preview_variable(self.variables))
-        has_pods = not is_preview and wants_pod(self.variables.get)
         check_unloaded(self.variables, self._loader)
+        if is_plan and not preview_variable(self.variables):
+            if problem := ignored_pattern(self.variables, self._task):
+                Display().warning(problem)
+            # The role reads the cluster.
+            return {}
+        note_pending(report, self.variables, can_connect=playbook == "verify")
+        has_pods = not is_plan and wants_pod(self.variables.get)
         source, of_saves = self.variables.get("fleet_source"), audits_saves(self.variables)
         rechecks = is_audit and not of_saves and resolve(self.variables, "nodenet_recheck_delay") > 0
-        snapshot = {"dest": f"{dest}/snapshots", "audit": not is_plan, "workloads": is_audit,
+        snapshot = {"dest": f"{dest}/snapshots", "audit": True, "workloads": is_audit,
                     "record_changes": rechecks}
-        if is_preview:
+        if is_plan:
             from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.input import read_input
 
             return {**read_input(self, self.variables, source), "changed": False}
@@ -73,9 +72,5 @@ class ActionModule(Step):
             from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import start_pods
 
             start_pods(self.variables)
-        if is_plan:
-            begin_review(OF_PLAN)
-            resolve_settings(self.variables, self._task.get_play())
-            result = {**result, HAS_SETTINGS: True}
         # A playbook with a report changes no node.
         return {**result, "changed": False}

@@ -14,17 +14,11 @@ from typing import Any
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
-    HAS_SETTINGS,
-    WindowSettings,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import (
-    count_beyond_limit,
     ignored_pattern,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import READS_THROUGH_PODS
@@ -60,12 +54,6 @@ class ActionModule(ActionBase):
         survey, publishes = arguments.pop("survey"), arguments.pop("publish")
         if survey:
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
-        is_plan = HAS_SETTINGS in arguments.get("snapshot", {})
-        if is_plan:
-            inventory, pattern = variables.get("ansible_inventory_sources"), variables.get("fleet_hosts")
-            by_host = {host: WindowSettings.of_host(host) for host in arguments["hosts"]}
-            arguments["window"] = describe_window(inventory, pattern, variables.get("ansible_limit"), by_host)
-            arguments["snapshot"] = {**arguments["snapshot"], "beyond_limit": count_beyond_limit(variables, self._task)}
         # A node can also hang after its result is recorded, as during real connections.
         results = results_folder(arguments.get("results_dir", ""))
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()

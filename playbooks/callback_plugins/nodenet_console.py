@@ -37,7 +37,7 @@ _PLAYBOOKS = Path(__file__).resolve().parents[1]
 _INTERPRETER = "ANSIBLE_PYTHON_INTERPRETER"
 _HOSTS = "ansible_play_hosts_all"
 #: The actions whose failure is a result, and no error.
-_NEGATIVE_RESULTS = ("ansible.builtin.fail", "nodenet_compare_nodes")
+_NEGATIVE_RESULTS = ("ansible.builtin.fail",)
 #: Seconds between two lines of progress, and between two equal ones.
 _INTERVAL, _REPETITION = 10, 60
 
@@ -55,7 +55,7 @@ class CallbackModule(CallbackBase):
         #: The number of hosts of the play; 0 if they are not counted.
         self._total = 0
         self._done, self._shown_at, self._shown = 0, 0.0, ""
-        self._runs_once = False
+        self._is_on_all_hosts = False
         # Ansible calls no callback while it waits.
         self._ticker = threading.Thread(target=self._tick, daemon=True)
         #: The hosts on which one of our fail tasks is running.
@@ -69,16 +69,15 @@ class CallbackModule(CallbackBase):
             os.environ[_INTERPRETER] = "auto_silent"
         elif self._has_default_interpreter:
             os.environ.pop(_INTERPRETER, None)
-        # A play with batches names each of them.
-        has_progress = is_ours and not play.serial
-        self._total = len(play.get_variable_manager().get_vars(play)[_HOSTS]) if has_progress else 0
+        self._total = len(play.get_variable_manager().get_vars(play)[_HOSTS]) if is_ours else 0
         if is_ours and not self._ticker.ident:
             start_without_signals(self._ticker)
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool = False) -> None:
         """Begin to count."""
         self._done, self._shown_at, self._shown = 0, monotonic(), ""
-        self._runs_once = task.run_once is True
+        # A write names each of its batches.
+        self._is_on_all_hosts = task.run_once is not True and not task.throttle
 
     def v2_runner_on_start(self, host: Any, task: Any) -> None:
         """Hide Ansible's error block for a fail task. The stdout callback still prints its message."""
@@ -110,7 +109,7 @@ class CallbackModule(CallbackBase):
         if quiet < _INTERVAL:
             return
         parts = []
-        if self._done < self._total and not self._runs_once:
+        if self._done < self._total and self._is_on_all_hosts:
             parts.append(f"{self._done:,} of {self._total:,} nodes")
         if waiting := WAITING.all():
             parts.append(f"waiting for {compact_hosts(sorted(set(waiting.values())))}")

@@ -75,7 +75,8 @@ class CallbackModule(CallbackBase):
         #: The snapshot of a play that has not yet written its report.
         self._snapshot: dict[str, Any] | None = None
         self._has_report = False
-        self._is_plan = False
+        #: Whether any play belongs to the playbook plan, and whether the running one does.
+        self._is_plan = self._is_planning = False
         #: The messages of failed tasks. Many hosts can fail with the same one.
         self._failures: set[str] = set()
         output.printed_at_end = True
@@ -94,7 +95,8 @@ class CallbackModule(CallbackBase):
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Note whether the play writes a report."""
         self._has_report, self._snapshot = "fleet_dest" in play.vars, None
-        self._is_plan |= play.vars.get("fleet_playbook") == "plan"
+        self._is_planning = play.vars.get("fleet_playbook") == "plan"
+        self._is_plan |= self._is_planning
         self._changes_nodes = play.vars.get("fleet_playbook") in ("apply", "rollback", "remove")
         self._is_open |= self._changes_nodes
         self._report = "" if self._changes_nodes else self._report
@@ -108,7 +110,9 @@ class CallbackModule(CallbackBase):
         if report := output.take_report():
             self._report, self._snapshot = report, None
         if self._has_report and ended.task.action == "nodenet_read_cluster":
-            self._snapshot = dict(ended.take_unmasked())
+            snapshot = dict(ended.take_unmasked())
+            # The role writes the report of a plan.
+            self._snapshot = snapshot if not self._is_planning or "preview" in snapshot else None
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         """Record why a task has failed."""
@@ -122,7 +126,8 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Print the tables below the recap."""
-        self._snapshot = None
+        self._snapshot, self._is_planning = None, False
+        self._report = output.take_report() or self._report
         self._print(finish_result(self._run, has_succeeded=not self._run.failed_hosts()))
 
     def _terminate(self, main_process: int, previous: Any, number: int, _frame: Any) -> None:
@@ -145,6 +150,12 @@ class CallbackModule(CallbackBase):
                 enter(Noted([_INTERRUPTED], is_interrupted=True))
             last = finish_result(self._run, has_succeeded=False)
             output.show_beside_pipe(list(map(printable, last.guards)))
+        if self._is_planning:
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.summary import finish_earlier_uses
+
+            self._is_planning = False
+            finish_earlier_uses(is_cut_short=True)
+            self._report = output.take_report()
         if self._snapshot is not None:
             # Runs that end normally need not import all reports in the process that Ansible forks for each task.
             from ansible_collections.metal.nodenet.plugins.action.plan_report import write_interrupted_report

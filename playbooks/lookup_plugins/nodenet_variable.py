@@ -11,22 +11,18 @@ from typing import Any
 from ansible.errors import AnsibleActionFail, AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible_collections.metal.nodenet.plugins.filter.node_hosts import node_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.cluster_source import cluster_source
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
     batch_sizes,
     given_batch_sizes,
-    planned_input,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewStore
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import controller_directory
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.cluster_source import source_in
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import READS_THROUGH_PODS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.entry_lists import parts_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import given_value, resolve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import OF_NODE_CLUSTER, Variables
 
 _OWN_INPUTS = ("node_cluster", "kube_nat_cluster", "calico_nat_cluster", "kube_nat_services")
-_SOURCES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
-            "select": "nodenet_select"}
 
 
 class LookupModule(LookupBase):
@@ -59,14 +55,6 @@ def _hosts(variables: Variables) -> Any:
                       is_slice="awx_workflow_job_id" in variables.raw if is_slice is None else is_slice)
 
 
-def _hosts_in_order(variables: Variables) -> Any:
-    return [host for batch in ReviewStore.read().batches for host in batch] or _hosts(variables)
-
-
-def _sizes_of_apply(variables: Variables) -> list[int | str]:
-    return list(map(len, ReviewStore.read().batches)) or _batches(variables)
-
-
 def _batches(variables: Variables) -> list[int | str]:
     """The keywords of a playbook's first play do not see hostvars, so a play with batches must follow another one."""
     return batch_sizes(given_batch_sizes(variables, _hosts(variables), "nodenet_serial" in variables.raw))
@@ -79,11 +67,7 @@ def _archive(variables: Variables) -> str:
 def _source(variables: Variables) -> dict[str, Any]:
     # Only playbooks that change nothing guess the cluster of a kubespray inventory from its groups.
     may_guess = READS_THROUGH_PODS in variables.raw and not _has_own_input(variables)
-    return cluster_source({
-        **{option: _given(variables, name) for option, name in _SOURCES.items()},
-        "inventory": variables.get("nodenet_inventory_cluster"), "inventory_dir": variables.get("inventory_dir"),
-        "plan": planned_input(variables), "snapshots": f"{controller_directory(variables)}/snapshots",
-        "groups": variables.raw["groups"] if may_guess else None})
+    return source_in(variables, may_guess)
 
 
 def _has_own_input(variables: Variables) -> bool:
@@ -96,5 +80,4 @@ def _has_own_input(variables: Variables) -> bool:
 
 #: The values that depend on the run.
 _COMPUTED = {"nodenet_hosts": _hosts, "nodenet_serial": _batches, "nodenet_dir": controller_directory,
-             "nodenet_archive": _archive, "fleet_source": _source, "fleet_order": _hosts_in_order,
-             "fleet_batch_sizes": _sizes_of_apply}
+             "nodenet_archive": _archive, "fleet_source": _source}

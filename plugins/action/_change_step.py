@@ -6,91 +6,142 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cached_property
 from typing import Any
 
 from ..module_utils.expectations.trials.records import TrialPhase
 from ..modules._change_step import DOCUMENTATION
+from ..plugin_utils.change.journal.entries import JournalStep
 from ..plugin_utils.change.journal.records import CheckPassed
+from ..plugin_utils.change.look.clearance import stop_unless_allowed
 from ..plugin_utils.change.look.host_record import HostRecord
+from ..plugin_utils.change.look.host_steps import HostSteps
 from ..plugin_utils.change.look.modules import NodeModules
-from ..plugin_utils.change.pin.window import Window
-from ..plugin_utils.change.role.guarded import begin_role_write, write_role_rules
-from ..plugin_utils.change.role.host_tasks import HostReview
-from ..plugin_utils.change.role.rollout import end_batch, own_batch
-from ..plugin_utils.change.role.steps import RoleSteps
-from ..plugin_utils.change.write.guarded import confirm_write, write_rules
+from ..plugin_utils.change.role.entry import HostEntry
+from ..plugin_utils.change.role.judging import PlayHosts, join_unchanged, summarise
+from ..plugin_utils.change.role.looking import HostLook
+from ..plugin_utils.change.role.protections import free_strategy
+from ..plugin_utils.change.role.request import REQUEST, RoleRequest
+from ..plugin_utils.change.role.rollout import batches_result, begin_turn, end_batch, write_alone
+from ..plugin_utils.change.write.guarded import confirm_write, write_in_batch
 from ..plugin_utils.change.write.run_probe import run_probe
 from ..plugin_utils.change.write.running_batch import enter_of_batch, running_batch
-from ..plugin_utils.change.write.runs import noting_failure
+from ..plugin_utils.change.write.runs import end_failed_attempt, note_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
 from ..plugin_utils.change.write.undo import take_back, undo_write
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.runtime.delegation import as_delegate
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
+from ..plugin_utils.common.runtime.time_limit import set_timeout
 from ..plugin_utils.common.step import Step
-from ..plugin_utils.common.variables.resolver import PLAYBOOK
+from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.variables.variable_checks import check_variables
+
+#: If one of these steps fails, a rollback must not undo the run before this one.
+_ENDING_RUN = ("look", "join", "refuse", "begin", "write_alone", "end_batch")
+#: A host that has passed one of these has its desired state.
+_ENDING_TURN = ("confirm", "write_alone")
 
 
 class ActionModule(Step):
-    """Check the variables of a playbook, or take a step in the review of a role or in a guarded write."""
+    """Take one step of the role ``node``, or check the variables of a playbook."""
 
     ARGUMENTS = documented_arguments(DOCUMENTATION)
+    READS_VARIABLES = False
 
     def step(self, step: str, arguments: dict[str, Any]) -> dict[str, Any]:
         """Return the result of the step."""
         steps: dict[str, Callable[..., dict[str, Any]]] = {
-            "check_variables": self._check_variables, "write": self._write,
-            "confirm": lambda: confirm_write(self._modules()),
-            "probe": self._probe, "checked": self._checked, "take_back": lambda: take_back(self._modules()),
-            "try": self._try, "try_other": self._try_other,
-            "choose_senders": self._choose_senders, "undo": lambda failure: undo_write(self._modules(), failure)}
-        if step in steps:
-            return steps[step](**arguments)
-        review = HostReview(self, self.variables)
-        if step == "refuse":
-            return review.refuse()
-        of_role = {"look": review.look, "join_modules": review.join_modules, "summarise": review.summarise,
-                   "begin_write": lambda: begin_role_write(self._role()), "own_batch": lambda: own_batch(self.host),
-                   "end_batch": lambda: end_batch(self._role(), **arguments)}
-        if step not in of_role:
-            raise ValueError(f"step: {step!r} is not check_variables, or a step of the collection's own tasks")
-        return noting_failure(self.variables, of_role[step])
+            "check_variables": self._check_variables, "look": self._look, "join": self._join,
+            "summarise": self._summarise, "refuse": self._refuse,
+            "batches": lambda: batches_result(self._record.review, self._hosts.batch),
+            "begin": lambda: begin_turn(self._modules, self._entry().with_current_objects),
+            "choose_senders": self._choose_senders, "try_other": self._try_other,
+            "write": lambda: write_in_batch(self._modules), "write_alone": self._write_alone,
+            "probe": self._probe, "checked": self._checked, "try": self._try,
+            "confirm": lambda: confirm_write(self._modules), "undo": lambda failure: undo_write(self._modules, failure),
+            "take_back": lambda: take_back(self._modules),
+            "end_batch": lambda is_first=False: end_batch(self._record, self._task, self._hosts.batch, is_first)}
+        if step not in steps:
+            raise ValueError(f"step: {step!r} is not a step of the collection's own tasks")
+        result: dict[str, Any] = {"failed": True}
+        try:
+            result = steps[step](**arguments)
+            return result
+        finally:
+            self._note_attempt(step, has_failed=bool(result.get("failed")))
+
+    def _note_attempt(self, step: str, has_failed: bool) -> None:
+        if step not in (_ENDING_RUN if has_failed else _ENDING_TURN) or not self._record.command:
+            return
+        if has_failed:
+            note_failure(self._record.folder, self.host, self._record.command)
+        elif self._record.settings and self._record.settings.modules:
+            end_failed_attempt(self._record.folder, self.host)
+
+    @cached_property
+    def _record(self) -> HostRecord:
+        return HostRecord.read(self.host)
+
+    @cached_property
+    def _modules(self) -> NodeModules:
+        if (settings := self._record.settings) is None:
+            raise ValueError('the task "Look at the node" has not run on this host. Run the whole role')
+        set_timeout(self, self.host, settings.timeout)
+        return NodeModules(HostSteps(self, self.variables.raw), self._record, settings)
+
+    @property
+    def _hosts(self) -> PlayHosts:
+        play, raw = self._task.get_play(), self.variables.raw
+        return PlayHosts(list(map(str, raw["ansible_play_hosts"])), list(map(str, raw["ansible_play_batch"])),
+                         play.order in (None, "inventory"), not free_strategy(play))
+
+    def _request(self) -> RoleRequest:
+        return RoleRequest(**self.variables.get(REQUEST) or {})
+
+    def _entry(self) -> HostEntry:
+        return HostEntry(self, self.variables, self._request(), self._record)
 
     def _check_variables(self) -> dict[str, Any]:
+        warn_about_unknown(self.variables.raw)
         check_variables(self.variables, self._task, self._loader)
         return {}
 
-    def _role(self) -> RoleSteps:
-        return RoleSteps(self, self.variables, HostRecord.read(self.host))
+    def _look(self) -> dict[str, Any]:
+        warn_about_unknown(self.variables.raw)
+        look = HostLook(self, self.variables, self._request())
+        self._record = look.record
+        return look.run()
 
-    def _modules(self, cluster: str = "") -> NodeModules:
-        """Return the steps of the host, in the role or in apply."""
-        if PLAYBOOK not in self.variables.raw:
-            return self._role()
-        return NodeModules(self, self.variables, cluster, HostRecord.read(self.host))
+    def _join(self) -> dict[str, Any]:
+        return shown_as_skipped() if self._record.error else join_unchanged(self._modules)
+
+    def _summarise(self) -> dict[str, Any]:
+        return summarise(self._record, self._hosts)
+
+    def _refuse(self) -> dict[str, Any]:
+        stop_unless_allowed(self.host, JournalStep.BATCH, self._task)
+        return {}
+
+    def _write_alone(self) -> dict[str, Any]:
+        return shown_as_skipped() if self._record.error else write_alone(self._modules)
 
     def _choose_senders(self) -> dict[str, Any]:
         """Also say what the batch needs, so that Ansible skips the other tasks once, and not for each host."""
         batch = running_batch()
-        return {"hosts": choose_senders(self, self.variables), "has_partners": bool(batch.begun.partners),
-                "has_probes": any(member.turn.probes for member in batch.members.values()),
-                "has_trials": batch.has_trials}
-
-    def _write(self, cluster: str) -> dict[str, Any]:
-        if PLAYBOOK not in self.variables.raw:
-            return write_role_rules(self._role())
-        return write_rules(self._modules(cluster), Window.of_host(self.host))
+        return {"hosts": choose_senders(self._modules, self._hosts.remaining), "has_trials": batch.has_trials,
+                "has_probes": any(member.turn.probes for member in batch.members.values())}
 
     def _checked(self) -> dict[str, Any]:
         enter_of_batch(CheckPassed(), self.host)
         return {}
 
     def _probe(self, probe: dict[str, Any], kind: str) -> dict[str, Any]:
-        result = run_probe(self, self.variables, probe, kind)
+        result = run_probe(self, self._modules.steps.task_vars, probe, kind)
         return result if result["failed"] else {**result, **self._checked()}
 
     def _try(self, phase: str) -> dict[str, Any]:
-        if error := try_connections(self, self.variables, self.host, phase):
+        if error := try_connections(self._modules, self.host, phase):
             return {"failed": True, "msg": f"the connections cannot be tried after the write: {error}"}
         return self._checked() if phase == TrialPhase.AFTER else {}
 
@@ -100,5 +151,5 @@ class ActionModule(Step):
         phase = TrialPhase.AFTER if any(member.write for member in members) else TrialPhase.BEFORE
         is_undone = any(member.undone for member in members)
         with as_delegate(self, self.variables):
-            try_connections(self, self.variables, host, TrialPhase.AGAIN if is_undone else phase)
+            try_connections(self._modules, host, TrialPhase.AGAIN if is_undone else phase)
         return {}

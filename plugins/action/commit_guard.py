@@ -5,18 +5,16 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any
 
 from ansible.plugins.action import ActionBase
 
-from ..plugin_utils.change.look.connection import failing_if_lost, reconnect
-from ..plugin_utils.change.write.armed_guards import noting_guard, user_and_host
+from ..plugin_utils.change.look.connection import reconnect
+from ..plugin_utils.change.write.armed_guards import enter_guard_result, enter_guard_step, user_and_host
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.report.diff import without_hidden_diff
 from ..plugin_utils.common.report.repeats import alike_on_all_nodes
-from ..plugin_utils.common.runtime.time_limit import limit_guarded_role
 from ..plugin_utils.common.variables.option_variables import rewrite_messages
 from ..plugin_utils.common.variables.resolver import PLAYBOOK
 from ..plugin_utils.common.variables.settings import Variables, task_options
@@ -29,10 +27,6 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         warn_about_unknown(task_vars or {})
-        limit_guarded_role(self, Variables.of_task(self, task_vars))
-        return failing_if_lost(lambda: self._run_module(task_vars), task_vars or {})
-
-    def _run_module(self, task_vars: dict[str, Any] | None) -> dict[str, Any]:
         super().run(None, task_vars)
         module = self._task.action.rpartition(".")[2]
         options = task_options(module, self._task.args, Variables.of_task(self, task_vars))
@@ -47,12 +41,13 @@ class ActionModule(ActionBase):
                 arguments.setdefault("controller", user_and_host())
             if state in ("armed", "present"):
                 arguments.update(agent_arguments())
-            run_module = partial(execute_module, self, arguments, task_vars)
-            if module == "commit_guard":
-                host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
-                result = noting_guard(host, arguments, bool(self._task.check_mode), run_module)
-            else:
-                result = run_module()
+            host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
+            is_guard, is_check = module == "commit_guard", bool(self._task.check_mode)
+            if is_guard and not is_check:
+                enter_guard_step(host, arguments)
+            result = execute_module(self, arguments, task_vars)
+            if is_guard:
+                enter_guard_result(host, arguments, result, is_check)
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         if PLAYBOOK in (task_vars or {}):

@@ -16,11 +16,9 @@ from ..module_utils.commands.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.role.loop_items import replaced_items
-from ..plugin_utils.change.role.module_task import run_role_task
-from ..plugin_utils.change.write.runs import noting_failure
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
-from ..plugin_utils.common.node.rule_request import RuleRequests
+from ..plugin_utils.common.node.rule_request import RuleRequests, module_cluster
 from ..plugin_utils.common.variables.access import NOT_THROUGH_PODS, wants_pod
 from ..plugin_utils.common.variables.settings import Options, Variables
 
@@ -30,16 +28,10 @@ display = Display()
 class ActionModule(ActionBase):
     """Send the objects of the cluster to the node, and run the module there."""
 
-    #: The arguments that the node has got.
-    sent_arguments: dict[str, Any]
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = Variables.of_task(self, task_vars)
-        if variables.get("nodenet_role_options"):
-            self.choose_connection(variables, task_vars)
-            super().run(None, task_vars)
-            return noting_failure(variables, lambda: run_role_task(self, variables))
 
         def run_module(options: Options) -> dict[str, Any]:
             host = str(variables.raw["inventory_hostname"])
@@ -63,8 +55,8 @@ class ActionModule(ActionBase):
         """Return the whole result of the module, with the names of the user's variables in its messages."""
         try:
             super().run(None, variables)
-            request = RuleRequests(self, variables).request(options)
-            self.sent_arguments = request.arguments
+            cluster = module_cluster(self, Variables.of_task(self, variables), options)
+            request = RuleRequests(self).request(options, cluster)
             is_rule_module = self._task.action.rpartition(".")[2] in MODULE_ORDER
             sent = packed(request.arguments) if is_rule_module else request.arguments
             return request.explained(execute_module(self, sent, variables))

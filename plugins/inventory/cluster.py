@@ -128,9 +128,9 @@ from ..module_utils.cluster.fields import ObjectError
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import missing_kinds
 from ..module_utils.messages import one_line
-from ..plugin_utils.change.pin.cluster_source import cluster_source
 from ..plugin_utils.common.bundles.saves import saved_nodes
 from ..plugin_utils.common.cluster.api import read_api
+from ..plugin_utils.common.cluster.cluster_source import cluster_source
 from ..plugin_utils.common.cluster.kubeconfig import split_paths
 from ..plugin_utils.common.cluster.nodes import describe_nodes, group_names, internal_ip
 from ..plugin_utils.common.cluster.sources import load_cluster

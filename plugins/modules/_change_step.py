@@ -14,7 +14,7 @@ author:
   - the metal.nodenet authors (!UNKNOWN)
 description:
   - Warns about misspelled variables of the collection, and fails if C(nodenet_hosts) is set where it has no effect.
-  - Prints the summary with which the roles end in check mode.
+  - Each task of the role C(node) is one of its steps.
   - The playbooks and roles use it, so you need not. Its results are internal.
 extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
@@ -23,9 +23,7 @@ extends_documentation_fragment:
 options:
   step:
     description:
-      - V(check_variables) in a playbook. V(look), V(join_modules), V(summarise) and V(refuse) in a role.
-      - V(look) and V(join_modules) connect to the node. They change no rules.
-      - Other values are internal steps of a write under a guard.
+      - V(check_variables) in a playbook. The other values are in C(roles/node/tasks).
     type: str
     required: true
   arguments:

@@ -32,10 +32,6 @@ options:
     elements: str
     choices: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips]
     default: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips]
-  only_units:
-    description: Leave the agent and its saved data as they are.
-    type: bool
-    default: false
   units:
     description: Whether to manage the systemd units. V(auto) does so if systemd is running.
     type: str

@@ -81,7 +81,7 @@ def _files(faults: list[str]) -> Iterator[tuple[Path, str]]:
         specs = yaml.safe_load(path.read_text(encoding="utf-8"))["argument_specs"]
         if role.name in MODULES:
             specs["main"]["options"] = _role_options(role, specs["main"]["options"])
-            yield from _defaults(role, specs["main"]["options"])
+            yield role / "defaults/main.yml", _defaults(specs["main"]["options"])
             specs["main"]["options"] = _accepting_null(specs["main"]["options"])
             yield path, "---\n" + yaml.dump({"argument_specs": specs}, Dumper=_Dumper, sort_keys=False, width=78)
         faults += _wrong_defaults(role, specs["main"].get("options") or {})
@@ -120,7 +120,7 @@ def _role_options(role: Path, documented: dict[str, Any]) -> dict[str, Any]:
 def _used_variables(role: Path) -> set[str]:
     modules = MODULES.get(role.name, ())
     return {*map(prefix_of, modules),
-            *(name for module in modules for names in role_variables(module).values() for name in names)}
+            *(name for module in modules for name in role_variables(module).values())}
 
 
 def _module_options(role: Path) -> Iterator[tuple[str, str, str, dict[str, Any]]]:
@@ -133,7 +133,11 @@ def _module_options(role: Path) -> Iterator[tuple[str, str, str, dict[str, Any]]
         for name, option in _documentation()[NAMESPACE + module]["doc"]["options"].items():
             if variable(name) in used - seen:
                 seen.add(variable(name))
-                yield variable(name), module, name, _as_argument_spec(option, variable)
+                spec = _as_argument_spec(option, variable)
+                if name in NODE_VARIABLES:
+                    spec.pop("default", None)
+                    spec["description"].append(f"The default is C({NODE_VARIABLES[name]}).")
+                yield variable(name), module, name, spec
 
 
 @cache
@@ -178,16 +182,10 @@ def _with_variables(text: str, variable: Callable[[str], str]) -> str:
 # ---- defaults and tables ----
 
 
-def _defaults(role: Path, options: dict[str, Any]) -> Iterator[tuple[Path, str]]:
-    """Yield the files with the defaults of a role whose variables are the options of modules."""
+def _defaults(options: dict[str, Any]) -> str:
+    """Return the file with the defaults of a role whose variables are the options of modules."""
     defaults = {name: option["default"] for name, option in options.items() if "default" in option}
-    of_node = {name for module in MODULES[role.name] for option, names in role_variables(module).items()
-               if option in NODE_VARIABLES for name in names}
-    head = "---\n# Written by tests/tools/role_docs.py.\n"
-    yield role / "defaults/main.yml", head + yaml.dump(defaults, Dumper=_Dumper, sort_keys=False)
-    head += "# The role node loads this file instead of main.yml. Null leaves the value to a variable of that role.\n"
-    defaults |= dict.fromkeys(of_node & defaults.keys())
-    yield role / "defaults/node.yml", head + yaml.dump(defaults, Dumper=_Dumper, sort_keys=False)
+    return "---\n# Written by tests/tools/role_docs.py.\n" + yaml.dump(defaults, Dumper=_Dumper, sort_keys=False)
 
 
 def _wrong_defaults(role: Path, options: dict[str, Any]) -> Iterator[str]:

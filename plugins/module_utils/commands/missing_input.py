@@ -40,11 +40,6 @@ def has_no_input(definition: _Definition, options: Mapping[str, Any]) -> bool:
     return not any(is_set(name, options.get(name)) for name in definition.options.INPUTS)
 
 
-def may_lack_input(definition: _Definition, options: Mapping[str, Any]) -> bool:
-    """Return whether a step can fail with ``LACKS_INPUT`` for want of entries. Only pools are required in an export."""
-    return has_no_input(definition, options) or (definition.name == "calico_masq" and not options.get("pools"))
-
-
 def result_without_input(definition: _Definition, params: dict[str, Any]) -> dict[str, Any]:
     """Return the result of a module that is left out, or its error. ``params``: the validated parameters."""
     result, has_failed = outcome_of(partial(_leave_out, definition, params), params)

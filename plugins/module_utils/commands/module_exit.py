@@ -20,8 +20,6 @@ from .privileges import missing_privileges
 #: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
 #: get those of ``AnsibleModule.warn`` since ansible-core 2.22.
 WARNINGS = "nodenet_warnings"
-#: The key of a failed result that stops a role before its first write.
-STOPS_ROLE = "stops_role"
 #: That of one which stops all hosts; see ``MissingKindError``.
 WRONG_CLUSTER = "nodenet_wrong_cluster"
 #: That of one whose input is missing, which no earlier step of the run can change.

@@ -43,7 +43,6 @@ class PersistOptions(node_agent.AgentOptions):
     state: str = option("str", "present",
                         choices=["present", "absent", "forgotten", "stopped", "started", "without_follow"])
     modules: Sequence[str] = option("list", list(MODULE_ORDER), elements="str", choices=list(MODULE_ORDER))
-    only_units: bool = option("bool", False)
     units: str = option("str", "auto", choices=["auto", "always", "never"])
     unit_dir: str = option("path", "/etc/systemd/system")
     heal: bool = option("bool", True)
@@ -89,8 +88,6 @@ def _left_to_proxy(options: PersistOptions, changes: SystemChanges, warn: Callab
 
 def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callable[[str], None]) -> dict[str, Any]:
     """Return the result of the module ``node_agent`` for the same state."""
-    if options.only_units:
-        return {}
     if options.state != "forgotten":
         changes.leaves(ItemKind.AGENT, agent_path(options.directory),
                        options.agent_sha256 if options.state == "present" else ABSENT,
@@ -130,8 +127,8 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
 
 
 def _check_agent(options: PersistOptions, agent: str, warn: Callable[[str], None]) -> None:
-    """Warn if the units could not read the rules. With ``only_units``, the node may have another agent, or none."""
-    if options.check_mode or not node_agent.is_installed(options.directory, options.agent_sha256):
+    """Warn if the units could not read the rules."""
+    if options.check_mode:
         return
     try:
         check_once(options.directory, agent, options.python)

@@ -49,13 +49,13 @@ def note_writer_change(steps: Sequence[Mapping[str, Any]], results: Mapping[str,
 
 def _taken(state_dir: StateDir, differing: OpenResult | None) -> WriterChange | None:
     """For a run that writes the Services. ``differing``: None if the node already has their rules."""
-    if _is_stored(state_dir, SERVICE_MODULE):
+    if is_stored(state_dir, SERVICE_MODULE):
         return None
     if _proxy_runs():
         return WriterChange.FROM_RUNNING_PROXY
     if _has_run_since_boot():
         return None
-    if differing is None or any(_is_stored(state_dir, module) for module in MODULE_ORDER):
+    if differing is None or any(is_stored(state_dir, module) for module in MODULE_ORDER):
         return WriterChange.FROM_ABSENT_PROXY
     from ..trace.compare.frontends import has_proxy_rules
 
@@ -65,16 +65,17 @@ def _taken(state_dir: StateDir, differing: OpenResult | None) -> WriterChange | 
 
 def _left(state_dir: StateDir) -> WriterChange | None:
     """For a run with ``node_kube_nat: false``."""
-    is_stored = _is_stored(state_dir, SERVICE_MODULE)
-    if not (is_stored or recorded_params(SERVICE_MODULE)):
+    has_services = is_stored(state_dir, SERVICE_MODULE)
+    if not (has_services or recorded_params(SERVICE_MODULE)):
         return None
     if _proxy_runs():
-        return WriterChange.TO_RUNNING_PROXY if is_stored else None
+        return WriterChange.TO_RUNNING_PROXY if has_services else None
     # The follower goes on writing the stored Services.
-    return None if is_stored and is_followed_node(state_dir) else WriterChange.TO_ABSENT_PROXY
+    return None if has_services and is_followed_node(state_dir) else WriterChange.TO_ABSENT_PROXY
 
 
-def _is_stored(state_dir: StateDir, module: str) -> bool:
+def is_stored(state_dir: StateDir, module: str) -> bool:
+    """Return whether a module has a last-applied configuration, or gets one when a run is confirmed."""
     return any(state_dir.exists(folder, f"{module}.json") for folder in (APPLIED, PENDING))
 
 

@@ -1,12 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The command ``steps``: runs several steps of a role in one execution, because to start one costs more than its work.
+"""The command ``steps``: runs all steps of a role in one execution, because to start one costs more than its work.
 
-In check mode, it returns the result of each step. In a real run, only as many steps may write as the request says. Each
-later module runs for real up to the point where it would write. If it never gets there, it has its final result.
-Otherwise it gets none, and neither do the steps after it, because its changes can affect them. For a verdict, these
-steps are then checked.
+A look writes nothing, and returns the result of each step. In a real run, each module runs up to the point where it
+would write. If it never gets there, it has its final result. Otherwise it is checked, and so are the steps after it.
+A write runs the steps in their order, up to the first that fails.
 """
 
 from __future__ import annotations
@@ -26,40 +25,41 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER
 from ..finding import text_of
 from ..messages import printable
+from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
 from ..reconcile.context import WriteNeeded
 from ..reconcile.owner import is_followed_node
-from ..reconcile.result import CUT_BRIDGES, LOCKOUTS, OBSTACLE, edits_in, traffic_of_module
-from ..state_dir import StateDir
+from ..reconcile.result import CUT_BRIDGES, edits_in, traffic_of_module
+from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
-from ..system.localnet import AFTER_RULES, BEFORE_RULES, ServiceRules, planned_service_rules
-from ..system.system_change import SYSTEM_CHANGES
-from .last_rules import TAKING_PORTS
-from .missing_input import has_no_input, may_lack_input, result_without_input
-from .module_exit import LACKS_INPUT, STOPS_ROLE, WARNINGS, WRONG_CLUSTER, exit_with, outcome_of
+from ..system.localnet import AFTER_RULES, ServiceRules, planned_service_rules
+from .missing_input import has_no_input, result_without_input
+from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
-from .service_writer import note_writer_change
+from .service_writer import is_stored, note_writer_change
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
 _FAILED = {"failed": True}
+#: The values of ``state`` with which a module writes.
+_WRITING = (None, "present", "absent")
 
 
 @shared_reads.enabled()
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
-    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "int", "default": 0},
-                            "outlook": {"type": "dict"}, "finds_lockouts": {"type": "bool"},
-                            "is_judged": {"type": "bool"}, "plans": {"type": "dict"},
+    module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "bool"},
+                            "outlook": {"type": "dict"}, "plans": {"type": "dict"},
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
+    remembering = _update_stored(steps)
     if module.params["writes"]:
-        run.write(steps, module.params["writes"], module.params["plans"] or {}, module.params["own_trials"])
+        run.write(steps, module.params["plans"] or {}, module.params["own_trials"])
     else:
-        run.look(steps, module.params["finds_lockouts"], module.params["is_judged"])
+        run.look(steps)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -68,8 +68,26 @@ def main() -> None:
     effects = module.params["effects"]
     effect_warnings = run.effect_warnings(steps, effects["sysctls"]) if effects and not outlook else []
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
-              kube_proxy_mode=run.proxy_mode, warnings_before_write=run.warnings_before_write, outlook=outlook,
-              concerns_others=run.concerns_others, other_guard=_other_guard(steps), effect_warnings=effect_warnings)
+              kube_proxy_mode=run.proxy_mode, remembering=remembering, differing=run.differing, outlook=outlook,
+              other_guard=_other_guard(steps), effect_warnings=effect_warnings)
+
+
+def _update_stored(steps: Sequence[_Step]) -> list[str]:
+    """Switch ``remember`` on for each module that has a last-applied configuration, and return these modules.
+
+    Otherwise healing would bring the older input back.
+    """
+    remembering = []
+    for step in steps:
+        options = step["options"]
+        if step["module"] not in MODULE_ORDER or options.get("saves") or options.get("state") not in _WRITING:
+            continue
+        # The module reports an invalid directory.
+        with suppress(NetfilterError):
+            if is_stored(StateDir(options.get("state_dir") or DEFAULT_PATH), step["module"]):
+                options["remember"] = True
+                remembering.append(step["name"])
+    return remembering
 
 
 def _other_guard(steps: Sequence[_Step]) -> _Result:
@@ -80,7 +98,7 @@ def _other_guard(steps: Sequence[_Step]) -> _Result:
 
 
 class _StepsRun:
-    """One execution. A step without a result runs again in its own task, which also reports its errors."""
+    """One execution."""
 
     def __init__(self, is_check: bool, with_diff: bool) -> None:
         self._is_check, self._with_diff = is_check, with_diff
@@ -90,54 +108,38 @@ class _StepsRun:
         self.checked: list[str] = []
         #: The mode that kube-proxy's module has detected. It replaces the controller's guess in the later steps.
         self.proxy_mode = ""
-        self.warnings_before_write: list[str] = []
-        self.concerns_others = False
+        #: The modules that have kept a write from beginning, because they have another plan than the judged one.
+        self.differing: list[str] = []
         self._open_results: dict[str, OpenResult] = {}
         #: The state directory and the run of the guard that this execution has armed.
         self._guard: tuple[StateDir, str] | None = None
 
-    def look(self, steps: Sequence[_Step], finds_lockouts: bool, is_judged: bool) -> None:
-        """Fill ``results``, and write nothing.
-
-        ``finds_lockouts``: other hosts must not write if this one would lock Ansible out, or finds the export wrong.
-        ``is_judged``: a verdict needs the changes of a real run.
-        """
-        rest = self._look(steps)
-        if self._is_check:
-            return
-        if is_judged:
+    def look(self, steps: Sequence[_Step]) -> None:
+        """Give each step its result, and write nothing."""
+        for step in steps:
+            if self._add(step, may_write=False) or self._is_check or step["module"] not in MODULE_ORDER:
+                continue
             self._is_check = True
-            self._look(rest)
-        self._find_obstacles(rest, finds_lockouts)
+            self._add(step, may_write=False)
 
-    def write(self, steps: Sequence[_Step], count: int, plans: Mapping[str, str],
-              own_trials: Mapping[str, Any] | None) -> None:
-        """Let so many steps write, up to the first that fails. Then look at the others.
+    def write(self, steps: Sequence[_Step], plans: Mapping[str, str], own_trials: Mapping[str, Any] | None) -> None:
+        """Run the steps up to the first that fails.
 
-        ``plans``: the ``plan_sha256`` that some modules must still have. Otherwise the first step is refused.
-        ``own_trials``: the ``OwnTrials`` for the guard that a step arms.
+        ``plans``: the ``plan_sha256`` that some modules must still have, unless they have nothing to change. Otherwise
+        no step runs. ``own_trials``: the ``OwnTrials`` for the guard that a step arms.
         """
-        differing = [step["name"] for step in steps if step["name"] in plans
-                     and self._checked(step).get("plan_sha256", "") not in ("", plans[step["name"]])]
-        if differing:
-            self.results[steps[0]["name"]] = {
-                **_FAILED, "refused": True, "msg": f"{', '.join(differing)}: the node has changed since this run has "
-                                                   "compared it with the plan. Review it again"}
-        elif self._write(steps[:count], own_trials):
-            # The result of the write must reach the controller. A step that crashes does so again in its own task.
-            with suppress(Exception):
-                self._look(steps[count:])
-
-    def _write(self, steps: Sequence[_Step], own_trials: Mapping[str, Any] | None) -> bool:
+        self.differing = [step["name"] for step in steps if step["name"] in plans
+                          and self._checked(step).get("plan_sha256", "") not in ("", plans[step["name"]])]
+        if self.differing:
+            return
         with ExitStack() as cleanup:
             for step in steps:
                 if not self._add(step, may_write=True):
-                    return False
+                    return
                 if own_trials and self._guard and step["module"] == "commit_guard":
                     from ..agent.commit_confirm.own_trials import OwnTrials, writing
                     cleanup.enter_context(writing(self._guard[0], OwnTrials.of_data(own_trials),
                                                   self.results[step["name"]][WARNINGS].append))
-        return True
 
     def compare_traffic(self, steps: Sequence[_Step], request: Mapping[str, Any] | None) -> _Result | None:
         """Give each checked module its effects. Return the outlook, if that saves comparisons or an execution.
@@ -153,12 +155,12 @@ class _StepsRun:
             self._complete(None)
             return None
         # A real run gets here only if a verdict follows, which needs the entries and routes of each node.
-        is_needed_without_edits = request["expectations"] or self._is_real_run or request.get("is_reviewed")
+        is_needed_without_edits = request["expectations"] or self._is_real_run or request["effects"]
         if len(edits) > 1 or (is_needed_without_edits and not edits):
             outlook = self._outlook(changing, request)
         self._complete(outlook)
         note_writer_change(steps, self.results, self._open_results)
-        if len(edits) == 1 and request.get("is_summarised"):
+        if len(edits) == 1:
             return self._outlook_of_one(changing[0], request)
         return outlook
 
@@ -192,8 +194,7 @@ class _StepsRun:
         for module, result in self._open_results.items():
             traffic = traffic_of_module(outlook, module) if outlook and module in edits else None
             completed, is_error = outcome_of(partial(result.complete, module, traffic), {})
-            if STOPS_ROLE not in self.results[module]:
-                self.results[module] = {**completed, **_FAILED} if is_error else completed
+            self.results[module] = {**completed, **_FAILED} if is_error else completed
 
     def _outlook_of_one(self, step: _Step, request: Mapping[str, Any]) -> _Result | None:
         """Return the outlook for the only module that changes. Its own comparison is enough if it is complete."""
@@ -212,43 +213,15 @@ class _StepsRun:
                                                 request.get("effects"), checked.compared if checked else None), {})
         return None if has_failed else result
 
-    def _look(self, steps: Sequence[_Step]) -> Sequence[_Step]:
-        """Run steps without writing. Return those from the first module that fails or would write."""
-        for position, step in enumerate(steps):
-            if not self._add(step, may_write=False) and step["module"] in MODULE_ORDER:
-                return steps[position:]
-        return []
-
-    def _find_obstacles(self, steps: Sequence[_Step], finds_lockouts: bool) -> None:
-        """Add the errors that stop a role before its first write: a null, missing input, or a running kube-proxy."""
-        changes_host = self.results.get(BEFORE_RULES, {}).get("changed")
-        for step in steps:
-            if step["module"] not in MODULE_ORDER:
-                continue
-            has_doubtful_input = step["options"].get("blanks") or may_lack_input(definition_of(step["module"]),
-                                                                                 step["options"])
-            if has_doubtful_input or changes_host or (finds_lockouts and _can_concern_others(step)):
-                self._add_obstacle(step)
-
-    def _add_obstacle(self, step: _Step) -> None:
-        result = self.results.get(step["name"]) or self._checked(step)
-        self.concerns_others |= LOCKOUTS in result or WRONG_CLUSTER in result
-        is_about_input = step["options"].get("blanks") or LACKS_INPUT in result
-        if OBSTACLE in result:
-            self.results[step["name"]] = {**_FAILED, "msg": result[OBSTACLE], STOPS_ROLE: True}
-        elif result.get("failed") and is_about_input and WRONG_CLUSTER not in result:
-            self.results[step["name"]] = {**result, STOPS_ROLE: True}
-
     def _checked(self, step: _Step) -> _Result:
         """Return the result of a module in check mode, without its effects on traffic."""
         definition = definition_of(step["module"])
         # These two judge a plan that may depend on what the earlier modules write.
         options = {name: value for name, value in self._options(step).items() if name not in ("refuse", "expect_plan")}
-        if has_no_input(definition, options) and (result := _without_input(definition, options)):
-            return result
         checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(options)
-        if checked.error_messages:
-            return {"failed": True, "msg": "; ".join(checked.error_messages)}
+        if checked.error_messages or has_no_input(definition, options):
+            # The write has the result of this step.
+            return {}
         return module_result(definition, checked.validated_parameters, True, may_write=False, open_results={})
 
     def _add(self, step: _Step, may_write: bool) -> bool:
@@ -257,11 +230,9 @@ class _StepsRun:
         if result is None:
             return False
         has_failed = bool(result.get("failed"))
-        # A step that was only tried can fail because an earlier one has not installed its commands yet.
-        if not has_failed or self._is_check or may_write:
-            self.results[step["name"]] = result
-            if self._is_check and step["module"] in MODULE_ORDER:
-                self.checked.append(step["name"])
+        self.results[step["name"]] = result
+        if self._is_check and step["module"] in MODULE_ORDER:
+            self.checked.append(step["name"])
         if step["module"] == "kube_nat_chains" and not has_failed:
             self.proxy_mode = mode_after(result, step["options"].get("state"), step["options"].get("mode"))
         return not has_failed
@@ -274,31 +245,35 @@ class _StepsRun:
         return options
 
     def _result(self, step: _Step, may_write: bool) -> _Result | None:
-        """Return None if the options are invalid, or if the step would write but must not."""
+        """Return None if the step would write but must not."""
         options = self._options(step)
         if step["module"] not in MODULE_ORDER:
             return self._command_result(step["module"], options, self._is_check or not may_write)
         definition = definition_of(step["module"])
-        if has_no_input(definition, options):
-            return _without_input(definition, options)
-        params = _validated(definition.options.module_arguments(), options)
-        if params is None:
-            return None
+        lacks_input = has_no_input(definition, options)
+        arguments = ({"argument_spec": definition.options.argument_spec()} if lacks_input
+                     else definition.options.module_arguments())
+        checked = ArgumentSpecValidator(**arguments).validate(options)
+        if checked.error_messages:
+            return _invalid(checked.error_messages)
+        params = dict(checked.validated_parameters)
+        if lacks_input:
+            return result_without_input(definition, params)
         if definition.has_services and not (self._is_check or may_write) and _has_new_cluster(definition.name, params):
             return None
         try:
             return module_result(definition, params, self._is_check, may_write, self._open_results)
-        except WriteNeeded as stop:
-            self.warnings_before_write += filter(None, stop.args)
+        except WriteNeeded:
             return None
 
-    def _command_result(self, module: str, options: Mapping[str, Any], is_check: bool) -> _Result | None:
+    def _command_result(self, module: str, options: Mapping[str, Any], is_check: bool) -> _Result:
         """Return the result of a module that changes no rules."""
         warnings: list[str] = []
         table, run, arguments = _command(module, self._with_diff)
-        params = _validated({"argument_spec": table.argument_spec()}, options)
-        if params is None:
-            return None
+        validated = ArgumentSpecValidator(table.argument_spec()).validate(options)
+        if validated.error_messages:
+            return _invalid(validated.error_messages)
+        params = dict(validated.validated_parameters)
         checked = table.from_params(params, is_check)
         if module == "prepare_node":
             run = partial(self._prepare, run)
@@ -316,21 +291,14 @@ class _StepsRun:
                 return run(options, *arguments, save)
         result = run(options, *arguments, rules=self._planned_rules() if options.stage == AFTER_RULES else None)
         if MISSING in result:
-            rest = run(replace(options, install=False), False, lambda _warning: None)
-            result.update({SYSTEM_CHANGES: rest[SYSTEM_CHANGES], END_STATE: result[END_STATE] + rest[END_STATE]})
+            rest = run(replace(options, install=False), *arguments)
+            return {**rest, MISSING: result[MISSING], END_STATE: result[END_STATE] + rest[END_STATE]}
         return result
 
     def _planned_rules(self) -> ServiceRules | None:
         """Return the service rules that a check has planned; None if they stay as they are."""
         checked = self._open_results.get("kube_nat_chains")
         return planned_service_rules(checked.result.plans) if checked else None
-
-
-def _can_concern_others(step: _Step) -> bool:
-    """Return whether a module can lock Ansible out, or find from Calico's rules that an export is partial or old."""
-    module, options = step["module"], step["options"]
-    return bool((module in TAKING_PORTS and options.get("keep_reachable"))
-                or (module != "kube_nat_chains" and options.get("cluster_sha256")))
 
 
 def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
@@ -351,15 +319,8 @@ def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
     return commit_guard.GuardOptions, commit_guard.run, ()
 
 
-def _validated(arguments: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any] | None:
-    checked = ArgumentSpecValidator(**arguments).validate(options)
-    return None if checked.error_messages else dict(checked.validated_parameters)
-
-
-def _without_input(definition: Any, options: Mapping[str, Any]) -> _Result | None:
-    """Return the result of a module that has no input; None if its other options are invalid."""
-    params = _validated({"argument_spec": definition.options.argument_spec()}, options)
-    return None if params is None else result_without_input(definition, params)
+def _invalid(errors: Sequence[str]) -> _Result:
+    return {**_FAILED, "msg": "; ".join(errors)}
 
 
 def _has_new_cluster(module: str, params: Mapping[str, Any]) -> bool:

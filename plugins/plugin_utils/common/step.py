@@ -17,7 +17,7 @@ from .report import output
 from .report.diff import without_hidden_diff
 from .report.groups import ReportError
 from .runtime.task_result import keep_unmasked
-from .runtime.time_limit import limit_guarded_role, require_limit
+from .runtime.time_limit import require_limit
 from .variables.settings import Variables
 from .variables.unknown_variables import warn_about_unknown
 
@@ -34,6 +34,8 @@ class Step(ActionBase):
     _requires_connection = False
     #: The argument spec.
     ARGUMENTS: ClassVar[Mapping[str, Any]] = {}
+    #: Whether each task warns about misspelled variables.
+    READS_VARIABLES: ClassVar[bool] = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Check the arguments, and return the result of ``step``."""
@@ -41,8 +43,8 @@ class Step(ActionBase):
         self.variables = Variables.of_task(self, task_vars)
         self.host = str(self.variables.raw["inventory_hostname"])
         require_limit(self, self.variables)
-        limit_guarded_role(self, self.variables)
-        warn_about_unknown(self.variables.raw)
+        if self.READS_VARIABLES:
+            warn_about_unknown(self.variables.raw)
         arguments = self.validate_argument_spec(argument_spec=self.ARGUMENTS)[1]
         try:
             result = {"changed": False, **self.step(**arguments)}

@@ -113,7 +113,7 @@ def _users_command(default: str, settings: Settings, work: Path, containers: Map
                    variables: dict[str, Any], skip_tags: Iterable[str]) -> list[str]:
     if not settings.playbook:
         return isolated_playbook(default, settings, work, containers, variables)
-    variables.update(node_cluster=settings.cluster, nodenet_serial=None, nodenet_max_service_loss_percent=None)
+    variables.update(node_cluster=settings.cluster)
     *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
     return [*command, f"--limit={_GROUP}", *(f"--tags={tag}" for tag in settings.tags),
             *(f"--skip-tags={tag}" for tag in (*_NO_TEST_TAGS, *skip_tags, *settings.skip_tags)), playbook]

@@ -24,7 +24,8 @@ from ...module_utils.node_state.without_rules import state_without_rules
 from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.trace.compare.effects import LOSSES, Effect
 from ..change.judge.gate import Gate
-from ..change.look.modules import NodeModules
+from ..change.look.host_steps import HostSteps
+from ..change.role.steps import module_options
 from ..common.bundles.saves import find_node
 from ..common.bundles.states import saved_state
 from ..common.cluster.file import load_items, no_garbage_collection
@@ -33,7 +34,7 @@ from ..common.cluster.pod_names import name_endpoints
 from ..common.node.mapped_pods import MappedPods
 from ..common.report.pending import FINISHED
 from ..common.report.results import OUTLOOK, Recorder
-from ..common.runtime.private_names import loader_of
+from ..common.runtime.private_names import loader_of, task_of
 from ..common.runtime.vault import use_vault_passwords
 from ..common.variables.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ..common.variables.option_variables import rewrite_messages
@@ -78,7 +79,8 @@ class _PreviewHost:
     def __init__(self, action: Any, variables: Variables, folder: str) -> None:
         self.name = str(variables.raw["inventory_hostname"])
         self._variables, self._folder, self._nodes = variables, folder, os.path.join(folder, NODES_FILE)
-        self._node = NodeModules(action, variables.with_values({"node_cluster": self._nodes}), self._nodes)
+        self._action = action
+        self._with_defaults = variables.with_values({"node_cluster": self._nodes}).with_defaults()
 
     def modules(self, facts: PreviewFacts) -> list[str]:
         """Return the modules that are switched on. As in an audit, those for Calico are if the cluster has it."""
@@ -89,20 +91,23 @@ class _PreviewHost:
 
     def results(self, facts: PreviewFacts) -> dict[str, dict[str, Any]]:
         """Return the result of each module, and the outlook if there is one."""
-        options = {name: self._node.options(name) for name in self.modules(facts)}
+        options = {name: module_options(task_of(self._action), name, self._with_defaults)
+                   for name in self.modules(facts)}
         params = {name: self._validated(name, given) for name, given in options.items()}
         of_playbook = resolve(self._variables, "nodenet_refuse")
         refused = {name: [*of_playbook, *values["refuse"]] for name, values in params.items()}
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]
-        request = PreviewRequest(params, concerned, files, any(refused.values()) or bool(self._node.gate.refused),
+        gate = Gate.of(self._with_defaults)
+        request = PreviewRequest(params, concerned, files, any(refused.values()) or bool(gate.refused),
                                  facts.empty_pools)
         response = (json.loads(json.dumps(preview(request, state))) if state
-                    else self._node.command("preview", {"request": json.dumps(request)}))
+                    else HostSteps(self._action, self._variables.raw).command(
+                        "preview", {"request": json.dumps(request)}))
         if response.get("failed"):
             return dict.fromkeys(params, response)
-        gate = self._gate(refused, response["modules"])
+        gate = self._gate(gate, refused, response["modules"])
         results = {name: {**rewrite_messages(result, options[name].name_variables), **gate.as_fields()}
                    for name, result in response["modules"].items()}
         first = next(iter(results.values()))
@@ -110,11 +115,10 @@ class _PreviewHost:
         first[REMARKS] = host_remarks(facts, response)
         return {**results, OUTLOOK: response[OUTLOOK]} if OUTLOOK in response else results
 
-    def _gate(self, refused: Mapping[str, list[str]], results: Mapping[str, Mapping[str, Any]]) -> Gate:
+    def _gate(self, gate: Gate, refused: Mapping[str, list[str]], results: Mapping[str, Mapping[str, Any]]) -> Gate:
         """Return the gate of the host. The other effects that a module refuses count only if its rules can change."""
         effects = [effect for name, result in results.items() for effect in refused[name]
                    if effect in (LOSSES, Effect.UNKNOWN) or result.get("traffic") or result.get("not_compared")]
-        gate = self._node.gate
         return Gate([*(effect for effect in gate.refused if effect == LOSSES), *effects], gate.accepted)
 
     def _validated(self, module: str, options: Options) -> dict[str, Any]:

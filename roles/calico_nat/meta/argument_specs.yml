@@ -74,15 +74,15 @@ argument_specs:
           - Masquerade only packets that leave through this interface. A C(+) at
             the end matches all interfaces whose name starts with the text before
             it. With an empty string, all interfaces.
-          - With O(calico_nat_masq_dataplane=nftables), the rule has C(*) in place
-            of this C(+). Felix 3.32.1 would fail here.
+          - With O(calico_nat_dataplane=nftables), the rule has C(*) in place of
+            this C(+). Felix 3.32.1 would fail here.
           - Detected by default, from C(iptablesNATOutgoingInterfaceFilter).
         type: str
       calico_nat_masq_max_ipset_size:
         description:
           - Maximum number of members of each set (C(maxelem)).
-          - It has no effect with O(calico_nat_masq_dataplane=nftables), where sets
-            have no size.
+          - It has no effect with O(calico_nat_dataplane=nftables), where sets have
+            no size.
           - Detected by default, from C(maxIpsetSize).
         type: int
       calico_nat_masq_nat_outgoing_address:
@@ -254,6 +254,7 @@ argument_specs:
         description:
           - Files on the controller with the objects of the cluster, as C(kubectl
             get KINDS -A -o json) prints them. C(docs/exports.md) lists the kinds.
+          - The default is C(node_cluster).
         type: list
         elements: path
       calico_nat_remote_src:
@@ -266,6 +267,7 @@ argument_specs:
         description:
           - Name of this node in the cluster. By default, the name that the running
             Felix uses, or the host name in lower case.
+          - The default is C(node_name).
         type: str
       calico_nat_calico_version:
         description:
@@ -300,19 +302,20 @@ argument_specs:
             and changes nothing on the node, and needs neither root nor iptables.
           - V(gathered) returns the current chains, rules and sets of this module
             in C(gathered).
+          - The default is C(node_state).
         type: str
         choices:
           - present
           - absent
           - rendered
           - gathered
-        default: present
       calico_nat_families:
         description:
           - The address families to manage.
           - By default, all families that the node supports. IPv6 is skipped if
             the kernel has it disabled, and, with a warning, if C(ip6tables) is
             not installed.
+          - The default is C(node_families).
           - Each item is one of V(ipv4), V(ipv6).
         type: list
         elements: str
@@ -321,55 +324,56 @@ argument_specs:
           - The iptables backend to use. V(auto) selects, for each family, the backend
             that already has C(KUBE-) or C(cali-) chains. If there are none, it
             selects the backend of the default C(iptables) command.
+          - The default is C(node_backend).
         type: str
         choices:
           - auto
           - nft
           - legacy
-        default: auto
       calico_nat_lock_timeout:
         description:
           - Seconds to wait for the xtables lock while another program holds it.
+          - The default is C(node_lock_timeout).
         type: int
-        default: 10
       calico_nat_takeover:
         description:
           - Write rules even if another program that manages the same rules is running
             on the node, such as kube-proxy or Felix. By default, the module fails,
             because the two programs would undo each other's changes.
           - Check mode does not need this option.
+          - The default is C(node_takeover).
         type: bool
-        default: false
       calico_nat_verify:
         description:
           - Read the rules again after writing them. If they differ from the desired
             state, the module restores the previous state and fails.
+          - The default is C(node_verify).
         type: bool
-        default: true
       calico_nat_diff_limit:
         description:
           - Maximum number of lines in the diff of one table. C(diff) has a summary
             with counts for a table that exceeds it, so that the first run for a
             large cluster does not return megabytes.
           - V(0) removes the limit.
+          - The default is C(node_diff_limit).
         type: int
-        default: 5000
       calico_nat_state_dir:
         description:
           - Directory on the node for data that the collection keeps between runs.
+          - The default is C(node_state_dir).
         type: path
-        default: /var/lib/nodenet
       calico_nat_remember:
         description:
           - Save the options and the input in O(calico_nat_state_dir), so that the
             node agent can restore the rules after a reboot or a flush.
+          - The default is C(node_remember).
         type: bool
-        default: false
       calico_nat_guard:
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the
             node. The module writes only while this guard is armed. A configuration
             saved with O(calico_nat_remember) becomes valid when the run is confirmed.
+          - The default is C(node_guard).
         type: str
       calico_nat_expect_plans:
         description:
@@ -429,27 +433,12 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
+          - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
             V(delivered), V(refused), V(losses).
         type: list
         elements: str
-      calico_nat_masq_dataplane:
-        description:
-          - The dataplane that Calico uses on this node. Detected by default.
-        type: str
-        choices:
-          - iptables
-          - nftables
-          - bpf
-      calico_nat_floating_ip_dataplane:
-        description:
-          - The dataplane that Calico uses on this node. Detected by default.
-        type: str
-        choices:
-          - iptables
-          - nftables
-          - bpf
       calico_nat_floating_ip_allow_empty:
         description:
           - Remove the floating IPs of the node although O(calico_nat_cluster) or

@@ -7,13 +7,4 @@ kube_nat_foreign_mark_mask: '0x0'
 kube_nat_layout: auto
 kube_nat_provide_mark_drop: false
 kube_nat_random_fully: auto
-kube_nat_state: present
-kube_nat_backend: auto
-kube_nat_lock_timeout: 10
-kube_nat_takeover: false
-kube_nat_verify: true
-kube_nat_diff_limit: 5000
-kube_nat_state_dir: /var/lib/nodenet
-kube_nat_remember: false
-kube_nat_refuse: []
 kube_nat_mode: auto

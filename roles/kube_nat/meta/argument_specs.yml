@@ -14,6 +14,7 @@ argument_specs:
         description:
           - Files on the controller with the objects of the cluster, as C(kubectl
             get KINDS -A -o json) prints them. C(docs/exports.md) lists the kinds.
+          - The default is C(node_cluster).
         type: list
         elements: path
       kube_nat_remote_src:
@@ -137,6 +138,7 @@ argument_specs:
           - By default, the addresses are read from the node. O(kube_nat_state=rendered)
             reads nothing from a node, and needs this option if O(kube_nat_nodeport_addresses)
             has CIDRs.
+          - The default is C(node_addresses).
         type: list
         elements: str
       kube_nat_node_labels:
@@ -144,12 +146,14 @@ argument_specs:
           - Labels of this node. The zone for topology-aware routing is read from
             them.
           - By default, the labels of the Node object in O(kube_nat_cluster).
+          - The default is C(node_labels).
         type: dict
       kube_nat_node_name:
         description:
           - Name of this node in the cluster. Endpoints on this node are local endpoints,
             which some traffic policies prefer or require. By default, the host
             name in lower case, as in kube-proxy.
+          - The default is C(node_name).
         type: str
       kube_nat_nodeport_addresses:
         description:
@@ -225,19 +229,20 @@ argument_specs:
             and changes nothing on the node, and needs neither root nor iptables.
           - V(gathered) returns the current chains, rules and sets of this module
             in C(gathered).
+          - The default is C(node_state).
         type: str
         choices:
           - present
           - absent
           - rendered
           - gathered
-        default: present
       kube_nat_families:
         description:
           - The address families to manage.
           - By default, all families that the node supports. IPv6 is skipped if
             the kernel has it disabled, and, with a warning, if C(ip6tables) is
             not installed.
+          - The default is C(node_families).
           - Each item is one of V(ipv4), V(ipv6).
         type: list
         elements: str
@@ -246,61 +251,63 @@ argument_specs:
           - The iptables backend to use. V(auto) selects, for each family, the backend
             that already has C(KUBE-) or C(cali-) chains. If there are none, it
             selects the backend of the default C(iptables) command.
+          - The default is C(node_backend).
         type: str
         choices:
           - auto
           - nft
           - legacy
-        default: auto
       kube_nat_lock_timeout:
         description:
           - Seconds to wait for the xtables lock while another program holds it.
+          - The default is C(node_lock_timeout).
         type: int
-        default: 10
       kube_nat_takeover:
         description:
           - Write rules even if another program that manages the same rules is running
             on the node, such as kube-proxy or Felix. By default, the module fails,
             because the two programs would undo each other's changes.
           - Check mode does not need this option.
+          - The default is C(node_takeover).
         type: bool
-        default: false
       kube_nat_verify:
         description:
           - Read the rules again after writing them. If they differ from the desired
             state, the module restores the previous state and fails.
+          - The default is C(node_verify).
         type: bool
-        default: true
       kube_nat_diff_limit:
         description:
           - Maximum number of lines in the diff of one table. C(diff) has a summary
             with counts for a table that exceeds it, so that the first run for a
             large cluster does not return megabytes.
           - V(0) removes the limit.
+          - The default is C(node_diff_limit).
         type: int
-        default: 5000
       kube_nat_state_dir:
         description:
           - Directory on the node for data that the collection keeps between runs.
+          - The default is C(node_state_dir).
         type: path
-        default: /var/lib/nodenet
       kube_nat_remember:
         description:
           - Save the options and the input in O(kube_nat_state_dir), so that the
             node agent can restore the rules after a reboot or a flush.
+          - The default is C(node_remember).
         type: bool
-        default: false
       kube_nat_guard:
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the
             node. The module writes only while this guard is armed. A configuration
             saved with O(kube_nat_remember) becomes valid when the run is confirmed.
+          - The default is C(node_guard).
         type: str
       kube_nat_expect_plan:
         description:
           - The C(plan_sha256) of an earlier run in check mode. If the module would
             now change anything else, it fails before it writes, and in check mode
             too. Use it to apply exactly the changes that were reviewed.
+          - The default is C(node_expect_plans).
         type: str
       kube_nat_saves:
         description:
@@ -312,6 +319,7 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
+          - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
             V(delivered), V(refused), V(losses).

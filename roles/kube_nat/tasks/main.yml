@@ -1,13 +1,8 @@
 ---
-- name: Look at the node, and run the steps with the values that were judged
+- name: Manage service rules
+  ansible.builtin.import_role:
+    name: metal.nodenet.node
+    rolespec_validate: false
+    public: false
   vars:
-    nodenet_has_look: true
-  block:
-    - name: Begin the review
-      ansible.builtin.import_tasks: ../../node/tasks/begin_review.yml
-
-    - name: Apply rules and sets
-      ansible.builtin.import_tasks: rules.yml
-
-    - name: End the review
-      ansible.builtin.import_tasks: ../../node/tasks/end_review.yml
+    fleet_request: {role: kube_nat}

@@ -1,3 +1,9 @@
 ---
 - name: Review all hosts
-  ansible.builtin.import_tasks: ../../node/tasks/review.yml
+  ansible.builtin.import_role:
+    name: metal.nodenet.node
+    rolespec_validate: false
+    public: false
+  check_mode: true
+  vars:
+    fleet_request: {role: kube_nat, is_first_play: true}

@@ -4,7 +4,7 @@ node_kube_nat: true
 # A template, so that the role can tell this default from a false that the user has set.
 node_calico_nat: "{{ false }}"
 node_persistence: true
-node_remember: "{{ fleet_updates_stored | default(false) or node_persistence }}"
+node_remember: "{{ node_persistence }}"
 node_cluster: []
 # This and node_zone are templates, so that the role can tell them from an empty text that the user has set.
 node_name: "{{ '' }}"

@@ -160,13 +160,14 @@ argument_specs:
         aliases: >-
           {{ query('ansible.builtin.varnames', '^(kube_nat|calico_nat|prerequisites|persistence|nodenet|node_expect_)_',
           errors='ignore') }}
-  modules:
-    short_description: Manage only the rules
+  review:
+    short_description: Judge the changes of all hosts, and write nothing
     description:
-      - Runs only the roles C(kube_nat) and C(calico_nat). The playbooks use this entry point.
+      - Prints the summary of a plan, and fails all hosts if a loss is refused.
+      - Use it in a first play without C(serial). A later play with C(serial) then knows the changes of all hosts.
     author:
       - The metal.nodenet authors
-    options: &options_of_rules
+    options:
       node_kube_nat: *node_kube_nat
       node_calico_nat: *node_calico_nat
       node_persistence: *node_persistence
@@ -190,14 +191,6 @@ argument_specs:
       node_probe_expectations: *node_probe_expectations
       node_guard: *node_guard
       node_expect_plans: *node_expect_plans
-  review:
-    short_description: Judge the changes of all hosts, and write nothing
-    description:
-      - Prints the summary of a plan, and fails all hosts if a loss is refused.
-      - Use it in a first play without C(serial). A later play with batches then knows the changes of all hosts.
-    author:
-      - The metal.nodenet authors
-    options: *options_of_rules
   remove:
     short_description: Remove everything that the collection has created on the node
     description:

@@ -1,13 +1,18 @@
 ---
-- name: Review the changes of all hosts
-  tags: [nodenet, always]
-  block:
-    - name: Determine the joint effect of the modules
-      metal.nodenet._change_step:
-        step: join_modules
+- name: Add the hosts without changes
+  metal.nodenet._change_step:
+    step: join
+  when: fleet_look.unjoined is exists
+  run_once: "{{ fleet_look.is_in_step and fleet_look.unjoined is not exists }}"  # noqa: run-once[task]
 
-    # Without run_once, which would skip all hosts if a condition around the role is false for the first.
-    - name: Summarise the changes
-      metal.nodenet._change_step:
-        step: summarise
-      register: node_review_ended
+- name: Summarise the changes
+  metal.nodenet._change_step:
+    step: summarise
+  register: fleet_verdict
+  run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
+
+# For an import in an included file, ansible-core 2.18 evaluates the path again, without the host's variables.
+- name: Follow the verdict
+  ansible.builtin.include_tasks: "{{ fleet_verdict.next | default('') }}.yml"
+  when: fleet_verdict.next | default('') is truthy
+  run_once: "{{ fleet_look.is_in_step and not fleet_verdict.next | default('') }}"  # noqa: run-once[task]

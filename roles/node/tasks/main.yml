@@ -1,33 +1,25 @@
 ---
+# All roles and playbooks that write run these tasks: see ARCHITECTURE.md.
+# Where run_once is the opposite of a condition, Ansible skips the task once, and not for each host.
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: check_ansible.yml
 
-- name: Look at the node, and run the steps with the values that were judged
-  vars:
-    nodenet_has_look: true
+- name: Look at the node
+  metal.nodenet._change_step:
+    step: look
+  register: fleet_look
+  # This task applies the tags of the steps. No tags can select a write without its verdict and its confirmation.
+  tags: &tags
+    - nodenet
+    - >-
+      {{ ['always'] if 'always' not in ansible_skip_tags else ansible_run_tags | difference(ansible_skip_tags)
+         | intersect(['prerequisites', 'kube_nat', 'calico_nat', 'persistence']) }}
+
+- name: Judge and write the changes
+  tags: *tags
   block:
-    # With node_probe_expectations, this performs the whole write: see guard/rollout.yml. The tasks after it then only
-    # return their results. Without that variable, they write.
-    - name: Look at all nodes, judge their changes, and write them under a guard
-      ansible.builtin.import_tasks: begin_review.yml
-      vars:
-        # The look also covers prerequisites and persistence.
-        node_rules_follow: true
-
-    - name: Install packages, load the kernel module and set sysctls
-      ansible.builtin.import_tasks: prerequisites.yml
-      vars:
-        # route_localnet.yml runs after the rules are written.
-        node_rules_follow: true
-
-    - name: Apply rules and sets
-      ansible.builtin.import_tasks: rules.yml
-
-    - name: Set route_localnet if the new rules need it
-      ansible.builtin.import_tasks: route_localnet.yml
-
-    - name: Enable or stop restoring after reboots and flushes
-      ansible.builtin.import_tasks: persistence.yml
-
-    - name: End the review
-      ansible.builtin.import_tasks: end_review.yml
+    - name: Judge and write the changes
+      ansible.builtin.include_tasks: judge.yml
+      when: fleet_look.get('is_joined', false) or fleet_look.get('marker', '') is exists
+      run_once: >-  # noqa: run-once[task]
+        {{ fleet_look.is_in_step | default(false) and fleet_look.marker is not exists }}

@@ -1,4 +1,4 @@
 ---
-# For check_ansible.yml. Ansible warns about a file that is empty.
+# Ansible warns about a file that is empty.
 - name: Do nothing
   block: []

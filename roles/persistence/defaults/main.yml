@@ -1,6 +1,5 @@
 ---
 persistence_state: present
-persistence_state_dir: /var/lib/nodenet
 persistence_units: auto
 persistence_heal: true
 persistence_heal_interval: 30

@@ -19,10 +19,8 @@ argument_specs:
         default: present
       persistence_state_dir:
         description:
-          - Directory on the node for data that the collection keeps between runs, see the option C(state_dir) of the
-            modules.
+          - Replaces C(node_state_dir), the directory on the node for data that the collection keeps between runs.
         type: path
-        default: /var/lib/nodenet
       persistence_units:
         description:
           - Whether to install the systemd units. V(auto) installs them if systemd is running. Without them, the role
@@ -58,19 +56,6 @@ argument_specs:
           - Directory of the systemd units.
         type: path
         default: /etc/systemd/system
-  units:
-    short_description: Install or remove only the systemd units
-    description:
-      - Installs or removes the systemd units. The node agent and its saved data do not change.
-    author:
-      - The metal.nodenet authors
-    options:
-      persistence_state:
-        description:
-          - V(present) installs the units, V(absent) removes them.
-        type: str
-        choices: [present, absent]
-        default: present
   healer:
     short_description: Stop or start healing
     description:

@@ -6,10 +6,5 @@ prerequisites_ip_forward: true
 prerequisites_ipv6_forwarding: true
 prerequisites_bridge_nf_call: true
 prerequisites_route_localnet: auto
-prerequisites_layout: auto
-prerequisites_nodeport_addresses: []
-prerequisites_localhost_nodeports: true
 prerequisites_sysctl_file: /etc/sysctl.d/90-nodenet.conf
 prerequisites_modules_file: /etc/modules-load.d/nodenet.conf
-prerequisites_iptables: true
-prerequisites_nftables: false

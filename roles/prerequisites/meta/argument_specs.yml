@@ -22,17 +22,15 @@ argument_specs:
         elements: str
       prerequisites_iptables:
         description:
-          - Install iptables and ipset. The role C(node) leaves them out if it writes only to nftables. For that,
-            C(kube_nat_mode) must be V(nftables) if it manages service rules, and C(calico_nat_dataplane) if it manages
+          - Install iptables and ipset. By default, they are left out only if all rules go to nftables. For that,
+            C(kube_nat_mode) must be V(nftables) if the node gets service rules, and C(calico_nat_dataplane) if it gets
             rules of Calico.
         type: bool
-        default: true
       prerequisites_nftables:
         description:
-          - Install nft. The role C(node) does so if C(kube_nat_mode) or C(calico_nat_dataplane) is V(nftables).
+          - Install nft. That is the default if C(kube_nat_mode) or C(calico_nat_dataplane) is V(nftables).
             Set V(true) if a node lacks nft and you leave both to detection.
         type: bool
-        default: false
       prerequisites_br_netfilter:
         description:
           - Load the kernel module C(br_netfilter) now and at boot, if the kernel has it as a module. With this module,
@@ -65,24 +63,19 @@ argument_specs:
         default: auto
       prerequisites_layout:
         description:
-          - The value of the option C(layout) of M(metal.nodenet.kube_nat_chains), for
-            O(prerequisites_route_localnet=auto). V(auto) stands for the newest version.
+          - Replaces C(kube_nat_layout) for O(prerequisites_route_localnet=auto). V(auto) stands for the newest version.
         type: str
-        default: auto
       prerequisites_nodeport_addresses:
         description:
-          - The value of the option C(nodeport_addresses) of M(metal.nodenet.kube_nat_chains), for
-            O(prerequisites_route_localnet=auto).
+          - Replaces C(kube_nat_nodeport_addresses) for O(prerequisites_route_localnet=auto).
         type: list
         elements: str
       prerequisites_localhost_nodeports:
         description:
-          - The value of the option C(localhost_nodeports) of M(metal.nodenet.kube_nat_chains), for
-            O(prerequisites_route_localnet=auto). Set V(false) if the node has no service rules yet, and kube-proxy
-            will run with C(--iptables-localhost-nodeports=false). Otherwise other hosts on the node's network can reach
-            its loopback addresses.
+          - Replaces C(kube_nat_localhost_nodeports) for O(prerequisites_route_localnet=auto). Set V(false) if the node
+            has no service rules yet, and kube-proxy will run with C(--iptables-localhost-nodeports=false). Otherwise
+            other hosts on the node's network can reach its loopback addresses.
         type: bool
-        default: true
       prerequisites_sysctl_file: &prerequisites_sysctl_file
         description:
           - File with the sysctls to set at boot.

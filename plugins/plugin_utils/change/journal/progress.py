@@ -18,7 +18,7 @@ from .outcomes import Outcome
 from .permission import BatchMember
 from .records import UndoCause
 
-#: The work of a host in a playbook, which only the record ``Done`` ends.
+#: The work of a host in the playbook rollback, which only the record ``Done`` ends.
 PLAYBOOK_WORK = "playbook"
 #: The outcome of a host that leaves its batch without a guard. Any other cause is a failure.
 _UNWRITTEN: dict[str, str] = {UndoCause.UNREACHABLE: outcomes.UNREACHABLE, UndoCause.HELD_BACK: outcomes.NOT_REACHED,
@@ -107,7 +107,7 @@ class HostProgress:
             case records.BatchRecord() if self.turns:
                 self.turns[-1].member.add(record)
                 if isinstance(record, records.Confirmed) and self.turns[-1].member.is_complete:
-                    self.work &= {PLAYBOOK_WORK}
+                    self.work = set()
             case records.Looked():
                 self._add_look(record)
             case records.StepSent():
@@ -263,6 +263,8 @@ def _undone_outcome(member: BatchMember, undo: records.UndoSent, undone: records
         return Outcome(outcomes.FAILED, f"{undo.error}. The guard has ended, but {'; '.join(undone.not_restored)}.")
     if member.may_know_run:
         return Outcome(outcomes.ROLLED_BACK, ". ".join(filter(None, [undo.error, effect, _own_rollback(undo, undone)])))
+    if member.write and not member.write.has_failed:
+        return Outcome(outcomes.FAILED, f"{undo.error}. The node has no guard, and keeps its new rules.")
     return Outcome(_UNWRITTEN.get(undo.cause, outcomes.FAILED), undo.error)
 
 

@@ -24,8 +24,6 @@ from .progress import PLAYBOOK_WORK, HostProgress
 #: The values of ``command``. The result of a write also has the earlier writes of its command.
 ROLE, APPLY = WRITES = ("role", "apply")
 ROLLBACK, REMOVE = "rollback", "remove"
-#: The name of a step without a guard that may follow before the result is saved again.
-ANNOUNCED = "announced"
 
 
 @dataclass
@@ -71,7 +69,8 @@ class CommandResult:
         hosts_by_run = defaultdict(list)
         for name, host in self.hosts.items():
             for turn in host.turns:
-                may_follow = not (self.is_ended or turn.member.is_complete or turn.member.undo)
+                may_follow = self.is_write and turn.member.turn.is_guarded and not (
+                    self.is_ended or turn.member.is_complete or turn.member.undo)
                 if turn is host.undoable_turn or (with_uncertain and (turn.is_uncertain or may_follow)):
                     hosts_by_run[turn.run_id].append(name)
         return {run_id: hosts_by_run[run_id] for run_id in reversed(self.runs) if run_id in hosts_by_run}
@@ -138,7 +137,7 @@ class _Reader:
                                                           for name, host in result.hosts.items()})
             result.begin, self._listed = begun, {}
         self._listed.update(dict.fromkeys(begun.hosts))
-        for name in begun.hosts if begun.command != ROLE else ():
+        for name in begun.hosts if begun.command == ROLLBACK else ():
             result.hosts[name].is_seen, result.hosts[name].work = True, {PLAYBOOK_WORK}
 
     def result(self, entries: Sequence[JournalEntry]) -> CommandResult:
@@ -184,7 +183,7 @@ class _Reader:
 
     def _unfinished(self, name: str, host: HostProgress, stop: records.Stopped | None) -> Outcome:
         result = self._result
-        if host.running - ({ANNOUNCED} if result.is_ended else set()):
+        if host.running:
             return Outcome(outcomes.INTERRUPTED, "the run stopped before this node was complete" if result.is_ended
                            else "the run has begun to change it")
         if isinstance(stop, records.Refused):

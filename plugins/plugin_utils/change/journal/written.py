@@ -1,14 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Enters what the steps outside of a batch write, and says what the command has written so far."""
+"""Enters what the steps without a guard write, and says what the command has written so far."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
-
-from ansible.errors import AnsibleError
 
 from ....module_utils.messages import first_names, printable
 from ....module_utils.reconcile.result import HELD_ADDRESSES
@@ -17,22 +15,16 @@ from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.report.results import error_of
 from .entries import all_entries, enter
-from .records import AddressesHeld, OwnTaskWrote, StepEnded, StepSent
+from .records import AddressesHeld, OwnTaskWrote, StepEnded
 from .result import describe_written
 
 
-def entered_step(host: str, name: str, run: Callable[[], dict[str, Any]], title: str = "") -> dict[str, Any]:
-    """Return the result of a step without a guard, which is entered before and after it. ``title`` begins its error."""
-    enter(StepSent(name), host)
-    try:
-        result = run()
-    except AnsibleError as error:
-        enter(StepEnded(name, error=f"{title}{error.message}"), host)
-        raise
-    enter(StepEnded(name, error=f"{title}{error_of(result)}" if result.get("failed") else "",
-                    is_changed=bool(result.get("changed")) and not result.get("rolled_back"),
-                    only_stores=only_stores(result), system=system_changes_in(result)), host)
-    return result
+def enter_unguarded(host: str, results: Mapping[str, Mapping[str, Any]]) -> None:
+    """Enter the outcome of steps that have run without a guard."""
+    for name, result in results.items():
+        enter(StepEnded(name, error=f"{name}: {error_of(result)}" if result.get("failed") else "",
+                        is_changed=bool(result.get("changed")) and not result.get("rolled_back"),
+                        only_stores=only_stores(result), system=system_changes_in(result)), host)
 
 
 def note_own_task(host: str, module: str, result: Mapping[str, Any]) -> None:

@@ -31,13 +31,12 @@ class Gate(NamedTuple):
 
     @classmethod
     def of(cls, variables: Variables) -> Gate:
-        """Return the gate of a plan, a role or apply. Raises ``AnsibleActionFail``."""
+        """Return the gate of a host. Its lists add up. Raises ``AnsibleActionFail``."""
         # A loss can come from several modules together, so any variable refuses those of all.
         of_all = [LOSSES] if LOSSES in _items(variables, REFUSING) else []
         by_module = {}
         for module in MODULE_ORDER:
-            [own] = role_variables(module)["refuse"]
-            names = ("nodenet_refuse", "node_refuse" if variables.read(own) is None else own)
+            names = ("nodenet_refuse", "node_refuse", role_variables(module)["refuse"])
             by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
         return cls.of_modules(by_module, _items(variables, _ACCEPTING))
 

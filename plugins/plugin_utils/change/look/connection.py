@@ -5,27 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
 from typing import Any
 
-from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.connection import ConnectionBase
 
-from ...common.report.results import UNREACHABLE
 from ...common.runtime.private_names import connection_of, port_of
 from ...common.variables.settings import Variables
 
 _SSH_PORT = 22
-
-
-def failing_if_lost(run: Callable[[], dict[str, Any]], variables: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the result of ``run``. Outside of the playbook apply, Ansible handles a lost connection as usual."""
-    try:
-        return run()
-    except AnsibleConnectionFailure as error:
-        if not variables.get("fleet_applying"):
-            raise
-        return {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable_node": True}
 
 
 def reconnect(connection: Any) -> None:

@@ -5,16 +5,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import is_within
 from ....module_utils.expectations.results import ExpectationRequest
@@ -22,61 +19,34 @@ from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
 from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.reconcile.outlook_fields import FoundUse
-from ...common.cluster.host_nodes import node_candidates
-from ...common.cluster.reduce import ReducedFile
+from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.cluster.saved_pods import noted_pod_directory
 from ...common.node.mapped_pods import MappedPods
-from ...common.node.rule_request import reduced_cluster
-from ...common.variables.expect_variables import requested_entry
-from ...common.variables.settings import Variables
 from .exported_pods import ExportedPods, pool_networks_in
+from .host_settings import HostSettings
 
-#: The sysctls that decide about a connection, by the variable that switches them on.
-_SYSCTLS = {"prerequisites_ip_forward": ["net.ipv4.conf.all.forwarding"],
-            "prerequisites_ipv6_forwarding": ["net.ipv6.conf.all.forwarding"],
-            "prerequisites_bridge_nf_call": [f"net.bridge.bridge-nf-call-{tool}" for tool in ("iptables", "ip6tables")]}
+#: The sysctls that decide about a connection, by the option of ``_prepare_node`` that switches them on.
+_SYSCTLS = {"ip_forward": ["net.ipv4.conf.all.forwarding"], "ipv6_forwarding": ["net.ipv6.conf.all.forwarding"],
+            "bridge_nf_call": [f"net.bridge.bridge-nf-call-{tool}" for tool in ("iptables", "ip6tables")]}
 _Options = Mapping[str, Any]
 
 
 class HostExport:
     """The export that the modules of one host read."""
 
-    def __init__(self, action: Any, variables: Variables, options: Iterator[_Options]) -> None:
-        """``action``: the plugin of the task. ``options``: those of the modules. They are read only if needed."""
-        self._action, self._variables, self._options = action, variables, options
-
-    @cached_property
-    def _file(self) -> ReducedFile | None:
-        # The module that has the file reports its errors.
-        with suppress(AnsibleError, ClusterFileError):
-            for options in self._options:
-                is_sent = options.get("cluster") and not boolean(options.get("remote_src"), strict=False)
-                if is_sent and options.get("state") != "absent":
-                    return reduced_cluster(self._action, self._variables.raw, options["cluster"])
-        return None
-
-    @property
-    def path(self) -> str:
-        """The reduced file; empty if the controller has none for the host."""
-        return self._file.path if self._file else ""
+    def __init__(self, settings: HostSettings) -> None:
+        self._settings, self._file = settings, settings.export
 
     @cached_property
     def _pods(self) -> ExportedPods:
         return ExportedPods.in_file(self._file) if self._file else ExportedPods()
-
-    def _node_names(self, options: _Options) -> list[str]:
-        """Return what the host may be called. ``node_name`` comes late, because it can be the mistake."""
-        names = [self._variables.raw["inventory_hostname"], options.get("node_name")]
-        if self._file:
-            names += node_candidates(self._file.path, options.get("node_name"), self._variables)
-        return [str(name) for name in names if name]
 
     def warnings(self, module: str, options: _Options) -> list[str]:
         """Return how the export contradicts the options that a module has accepted."""
         has_all_pools = module == "calico_masq" and boolean(options.get("exclusive", True), strict=False)
         if options.get("state", "present") != "present" or not (has_all_pools or options.get("mappings")):
             return []
-        node = next(filter(self._pods.by_node.__contains__, self._node_names(options)), None)
+        node = next(filter(self._pods.by_node.__contains__, self._settings.node_names(module)), None)
         if node is None:
             return []
         if not has_all_pools:
@@ -84,36 +54,36 @@ class HostExport:
         pools = self._pods.pools if options.get("pools") is None else pool_networks_in(options["pools"])
         return list(self._pods.outside_of_pools(node, pools, check_type_list(options.get("families") or [*FAMILIES])))
 
-    def request(self, own: Sequence[Expectation], others: Sequence[Expectation], sent: Mapping[str, _Options],
-                prepares: bool, has_all_modules: bool) -> dict[str, Any]:
+    def request(self, sent: Mapping[str, _Options]) -> dict[str, Any]:
         """Return what the node needs for its own entries, and for those of other hosts.
 
-        ``sent``: the arguments of each module. ``prepares``: the run sets sysctls.
+        ``sent``: the arguments of each module.
         """
         module = next((name for name, options in sent.items() if options.get("cluster") or "services" in options),
                       next(iter(sent)))
-        names = self._node_names(sent[module])
-        groups = self._variables.raw.get("groups", {})
-        pods, named_pods = self._needed_pods([*own, *others], names)
+        settings, expectations = self._settings, self._settings.expectations
+        names = settings.node_names(module)
+        pods, named_pods = self._needed_pods(expectations.entries, names)
         request = ExpectationRequest(
-            [requested_entry(entry, names, groups) for entry in own], names, pods, named_pods,
-            has_all_pods=self._pods.are_all, sysctls=self.sysctls() if prepares else [],
-            has_all_modules=has_all_modules,
-            is_retired=all(options.get("state") == "absent" for options in sent.values()), of_other_hosts=others,
-            without_pods=self.mapped_pods(sent).without_pods(self._in_pod_networks([*own, *others])))
+            expectations.own, names, pods, named_pods, has_all_pods=self._pods.are_all, sysctls=self.sysctls(),
+            has_all_modules=settings.has_all_modules,
+            is_retired=all(options.get("state") == "absent" for options in sent.values()),
+            of_other_hosts=expectations.of_others,
+            without_pods=self.mapped_pods(sent).without_pods(self._in_pod_networks(expectations.entries)))
         return request.as_argument(module, sent[module])
 
     def sysctls(self) -> list[str]:
         """Return the sysctls that the prerequisites set to 1, and that decide about a connection."""
-        return [name for variable, of_variable in _SYSCTLS.items() for name in of_variable
-                if self._variables.is_on(variable, True)]
+        prepare = self._settings.steps.get(BEFORE_RULES)
+        return [name for option, names in _SYSCTLS.items() for name in names if prepare and prepare.values[option]]
 
     def mappings(self, sent: Mapping[str, _Options], mapped: MappedPods) -> list[Any]:
         """Return the fields of ``HostMappings``. ``mapped``: the result of ``mapped_pods``."""
-        options = sent.get("floating_ip") or next(iter(sent.values()))
+        module = "floating_ip" if "floating_ip" in sent else self._settings.modules[0]
+        options = sent[module]
         node = str(options.get("node_name") or "")
         if not node and self._file:
-            node = next(filter(self._pods.by_node.__contains__, self._node_names(options)), "")
+            node = next(filter(self._pods.by_node.__contains__, self._settings.node_names(module)), "")
         if options.get("state", "present") != "present":
             return [node, [], {}]
         is_enabled = options.get("enabled") is None or boolean(options["enabled"], strict=False)
@@ -124,7 +94,7 @@ class HostExport:
 
     def mapped_pods(self, sent: Mapping[str, _Options]) -> MappedPods:
         """Return the host's mappings with the pods of its export."""
-        return MappedPods(sent.get("floating_ip", {}), self.path)
+        return MappedPods(sent.get("floating_ip", {}), self._file.path if self._file else "")
 
     def _in_pod_networks(self, expectations: Iterable[Expectation]) -> list[str]:
         return [address for entry in expectations if entry.works and (address := as_address(entry.target.address))

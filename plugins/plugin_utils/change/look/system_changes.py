@@ -15,7 +15,7 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 
 from ....module_utils.commands.prepare_node import BR_NETFILTER, MISSING, PrepareOptions, state_after_packages
 from ....module_utils.system.end_state import ABSENT, PRESENT, HostItem, ItemKind, end_state_in, presence
-from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
+from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ....module_utils.system.system_change import (
     AGENT,
     FILE,
@@ -24,49 +24,69 @@ from ....module_utils.system.system_change import (
     SystemChange,
     system_changes_in,
 )
+from ...common.node.package_manager import PackageManager
 from ...common.report.results import error_of
-from ...common.runtime.inner_action import load_action
 from ...common.runtime.private_names import task_of
-from .host_record import PACKAGES
-from .host_steps import PERSISTENCE
+from ...common.runtime.python import with_interpreter
+from ...common.variables.settings import Options
+from .host_settings import FILE_REMOVAL, PERSISTENCE, STOP_HEALING
+from .host_steps import failure_of_execution
 from .modules import NodeModules
 
 #: The steps that make such changes, and what messages call them.
-SYSTEM_STEPS = {BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet", PERSISTENCE: "persistence"}
-_HOST_STATE, _REMOVAL = "host_state", "removal"
+SYSTEM_STEPS = {ALONE: "prerequisites", BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet",
+                PERSISTENCE: "persistence", FILE_REMOVAL: "prerequisites", STOP_HEALING: "persistence"}
+_HOST_STATE = "host_state"
 
 
-def note_system_changes(modules: NodeModules) -> None:
-    """Put the changes into the record of a host, from the results of its look. Each step is noted once.
+def note_system_changes(modules: NodeModules) -> dict[str, Any]:
+    """Put the changes into the record of a host, from the results of its look.
 
-    Raises ``AnsibleError`` if a step would fail.
+    Return the result of the package manager in check mode; an empty one if the node lacks nothing.
     """
-    record = modules.record
-    for step, title in SYSTEM_STEPS.items():
-        if step not in record.steps or step in record.changes_by_step:
-            continue
-        options = modules.steps.options(step)
-        result = modules.steps.result(step, options, is_check=True).result
+    record, installed = modules.record, {}
+    changes: list[SystemChange] = []
+    record.end_state, record.sets_sysctls, record.missing = [], False, {}
+    for step in filter(record.results.__contains__, SYSTEM_STEPS):
+        options, result = record.results[step]
         if error := error_of(result):
-            raise AnsibleActionFail(f"{title}: {error}")
-        changes, items = system_changes_in(result), end_state_in(result)
+            # Only a removal goes on after this error, because the step may succeed when the rules are gone.
+            changes.append(SystemChange(AGENT if step == PERSISTENCE else FILE, "",
+                                        f"unknown, and the removal may fail: {error}"))
+            continue
+        own, items = system_changes_in(result), end_state_in(result)
+        record.sets_sysctls |= step in (ALONE, BEFORE_RULES) and bool(own)
         if MISSING in result:
-            packages = _packages(modules, result, options.values)
-            prepare = PrepareOptions.from_some(options.values)
-            of_packages = _state_of_packages(prepare, result[MISSING], packages, items)
-            changes, items = [*packages, *changes, *_brought_modules(of_packages)], [*of_packages, *items]
-        record.changes_by_step[step], record.items_by_step[step] = changes, items
-    if _REMOVAL not in record.changes_by_step and (arguments := modules.removal_arguments()):
-        record.changes_by_step[_REMOVAL] = [change for module, result in modules.steps.check_aside(arguments).items()
-                                            for change in _deletions(module, result)]
+            installed = run_package_manager(modules, result[MISSING], options["packages"], is_check=True)
+            packages = _packages(installed)
+            of_packages = _state_of_packages(PrepareOptions.from_some(options), result[MISSING], packages, items)
+            own, items = [*packages, *own, *_brought_modules(of_packages)], [*of_packages, *items]
+            record.sets_sysctls |= bool(_brought_modules(of_packages))
+            if packages:
+                record.missing, record.work = result[MISSING], list(dict.fromkeys([step, *record.work]))
+        changes += own
+        record.end_state += items
+    record.system_changes = list(dict.fromkeys(changes))
+    return installed
 
 
-def _deletions(module: str, result: Mapping[str, Any]) -> list[SystemChange]:
-    """Return what a module of a removal deletes. Its own task reports an error, after the rules are gone."""
-    if error := error_of(result):
-        return [SystemChange(AGENT if module == "persist_rules" else FILE, "",
-                             f"unknown, and the removal may fail: {error}")]
-    return system_changes_in(result)
+def run_package_manager(modules: NodeModules, missing: Mapping[str, list[str]], packages: Sequence[str],
+                        is_check: bool) -> dict[str, Any]:
+    """Return its result for what ``_prepare_node`` has found missing. An error is a failed result."""
+    task_vars, python = modules.steps.task_vars, modules.record.python
+    if python:
+        task_vars = with_interpreter(task_vars, task_of(modules.action).delegate_to, python)
+    try:
+        return PackageManager(modules.action, task_vars, modules.settings.timeout, is_check).install(missing, packages)
+    except AnsibleError as error:
+        return failure_of_execution(error)
+
+
+def _packages(installed: Mapping[str, Any]) -> list[SystemChange]:
+    """Return what would be installed. The write can have a package manager that a check cannot ask."""
+    if problem := error_of(installed):
+        return [SystemChange(PACKAGE, "", f"unknown, and the write may fail: {problem}")]
+    return system_changes_in(installed)
 
 
 def present_values(modules: NodeModules, wanted: Sequence[tuple[str, str]]) -> dict[tuple[str, str], str]:
@@ -74,10 +94,10 @@ def present_values(modules: NodeModules, wanted: Sequence[tuple[str, str]]) -> d
     values = {}
     for kind, name in wanted:
         if kind == ItemKind.PACKAGE:
-            installed = _known(run_package_manager(modules, {}, {"packages": [name]}, is_check=True))
+            installed = _known(run_package_manager(modules, {}, [name], is_check=True))
             values[kind, name] = ABSENT if installed.get("changed") else PRESENT
     if others := [item for item in wanted if item not in values]:
-        result = modules.steps.check_aside({_HOST_STATE: {"wanted": list(map(list, others))}})[_HOST_STATE]
+        result = modules.steps.check(_HOST_STATE, Options({"wanted": list(map(list, others))}, {}))
         values.update(zip(others, _known(result)["present"], strict=True))
     return values
 
@@ -102,25 +122,3 @@ def _state_of_packages(options: PrepareOptions, missing: Mapping[str, Sequence[s
 def _brought_modules(items: Sequence[HostItem]) -> list[SystemChange]:
     return [SystemChange(KERNEL_MODULE, item.name, "loaded if it is available") for item in items
             if item.kind == ItemKind.KERNEL_MODULE]
-
-
-def run_package_manager(modules: NodeModules, found: Mapping[str, Any], options: Mapping[str, Any],
-                        is_check: bool) -> dict[str, Any]:
-    """Return its result for what ``prepare_node`` has found missing."""
-    action = load_action(modules.action, "_prepare_node", "_prepare_node", {}, modules.variables.templar)
-    task_of(action).check_mode = is_check
-    return dict(action.install(found, options, modules.variables.raw))
-
-
-def _packages(modules: NodeModules, found: Mapping[str, Any], options: Mapping[str, Any]) -> list[SystemChange]:
-    """Return what would be installed. The write can have a package manager that this command cannot ask."""
-    try:
-        installed = run_package_manager(modules, found, options, is_check=True)
-    except AnsibleError as error:
-        installed = {"failed": True, "msg": error.message}
-    if problem := error_of(installed):
-        return [SystemChange(PACKAGE, "", f"unknown, and the write may fail: {problem}")]
-    if task_of(modules.action).check_mode:
-        # The task of the prerequisites need not ask again.
-        modules.record.written[PACKAGES] = installed
-    return system_changes_in(installed)

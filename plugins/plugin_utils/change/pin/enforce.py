@@ -34,7 +34,7 @@ from .objects import fixed_part, other_objects, unreviewed_objects
 from .pins import changed_entries, changed_options, has_entries, option_edits, pinned_part, weaker_settings
 from .plan_file import PLAN_AGAIN, is_planned_input, read_pinned_plan, snapshot_path
 from .stale import stale_cause
-from .window_settings import WindowSettings
+from .window_settings import PlaySettings, WindowSettings
 
 _Results = Mapping[str, Mapping[str, Any]]
 
@@ -42,7 +42,6 @@ _Results = Mapping[str, Mapping[str, Any]]
 class CheckedModules(Protocol):
     """The modules of one host after their check. A comparison asks them why they differ from the plan."""
 
-    IS_ROLE: bool
     #: The arguments that each module has got on the node.
     sent: dict[str, Mapping[str, Any]]
 
@@ -67,7 +66,7 @@ class EnforcedPlan:
         self._review = self._plan.get("review") if current_endpoints else None
         if current_endpoints and not self._review:
             raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {self._name} "
-                             "was not. Make a new plan with this variable, or apply without it")
+                             "was not. Make a new plan with this variable, or write without it")
 
     @property
     def has_snapshot(self) -> bool:
@@ -75,11 +74,16 @@ class EnforcedPlan:
         return bool(self._plan["snapshot"].get("sha256"))
 
     @property
+    def snapshot(self) -> str:
+        """The path of the objects that the plan was made from."""
+        return str(self._plan["snapshot"]["path"])
+
+    @property
     def created(self) -> Any:
         """When the plan was made."""
         return self._plan.get("created")
 
-    def input_problem(self, snapshot: Mapping[str, Any], is_role: bool = False) -> str:
+    def input_problem(self, snapshot: Mapping[str, Any]) -> str:
         """Compare the result of ``cluster_snapshot`` with the input of the plan."""
         path = snapshot.get("path", "")
         if self._review:
@@ -89,12 +93,11 @@ class EnforcedPlan:
         if is_planned_input(self._plan, path):
             return ""
         objects = self._changed_objects(path)
-        of_apply = "" if is_role else ", or apply the planned input with nodenet_planned_input"
         return (f"The input has changed since the plan{objects and ': '}{objects}. {self._name} was created at "
                 f"{self._plan.get('created')} from {self._plan['snapshot'].get('sha256') or 'no snapshot'}, but the "
                 f"input is now {snapshot.get('sha256') or 'no snapshot'}. {written_so_far()}. "
-                f"{PLAN_AGAIN.capitalize()}. If endpoints keep changing, plan and apply with "
-                f"nodenet_current_endpoints{of_apply}")
+                f"{PLAN_AGAIN.capitalize()}. If endpoints keep changing, review and write with "
+                "nodenet_current_endpoints, or write the planned input with nodenet_planned_input")
 
     def _changed_objects(self, path: str) -> str:
         """Return the objects that differ; empty if the snapshot of the plan is gone."""
@@ -110,26 +113,32 @@ class EnforcedPlan:
         """Compare the settings of one host of a run with those that the plan has shown."""
         return weaker_settings(self._pinned("variables", host) or {}, settings, hosts)
 
-    def about_play(self, host: str) -> str:
-        """Return what to add to a refusal of apply, if the review had variables that apply does not get."""
-        names = (self._pinned("play", host) or {}).get("variables")
+    def about_play(self, host: str, play: PlaySettings) -> str:
+        """Return what to add to a refusal, if the play of the review had variables that the running one lacks."""
+        names = self._lacking_in(play, host)
         if not names:
             return ""
-        return (f". The play of the review sets {first_names(names, 10)}. Apply gets no variables of a play or its "
-                "vars_files: move them to the inventory, or write with that play")
+        return (f". The play of the review sets {first_names(names, 10)}. This run gets no variables of that play or "
+                "its vars_files: move them to the inventory, or write with that play")
 
-    def unpinned_protections(self, host: str, batches: Sequence[int | str], hosts: int) -> Iterator[str]:
-        """Yield a warning for each other protection of the review's play that a run on so many hosts lacks."""
-        play, pinned = self._pinned("play", host) or {}, self._pinned("variables", host) or {}
-        if names := sorted(PROTECTING.intersection(play.get("variables", ())).difference(pinned)):
-            yield (f"{', '.join(names)}: the play of the review sets this, but apply gets no variables of a play. Set "
-                   "it in the inventory")
-        if play.get("serial") and protects_less(Pin.SMALLER_BATCHES, play["serial"], batches, hosts):
-            yield (f"the play of the review has serial: {json.dumps(play['serial'])}, but apply has larger batches. "
-                   "Set nodenet_serial in the inventory")
+    def _lacking_in(self, play: PlaySettings, host: str) -> list[str]:
+        return [name for name in (self._pinned("play", host) or {}).get("variables", ()) if name not in play.variables]
 
-    def node_problem(self, host: str, results: _Results, modules: CheckedModules) -> str:
-        """Compare the results of the modules on a host, by module, with the plan."""
+    def unpinned_protections(self, host: str, play: PlaySettings, batches: Sequence[int | str]) -> Iterator[str]:
+        """Yield a warning for each other protection of the review's play that the running one lacks."""
+        serial, pinned = (self._pinned("play", host) or {}).get("serial"), self._pinned("variables", host) or {}
+        if names := sorted(PROTECTING.intersection(self._lacking_in(play, host)).difference(pinned)):
+            yield (f"{', '.join(names)}: the play of the review sets this, but this run gets no variables of that "
+                   "play. Set it in the inventory")
+        if serial and not play.serial and protects_less(Pin.SMALLER_BATCHES, serial, batches, play.hosts):
+            yield (f"the play of the review has serial: {json.dumps(serial)}, but this run has larger batches. Set "
+                   "nodenet_serial in the inventory")
+
+    def node_problem(self, host: str, results: _Results, modules: CheckedModules, is_only_use: bool) -> str:
+        """Compare the results of the modules on a host, by module, with the plan.
+
+        ``is_only_use``: no other role of the command can write the modules that are missing.
+        """
         if not self._plan["hosts"].get(host):
             return f"this node is not in {self._name}, or could not be planned"
         problems = {name: list(self._differences(host, name, results[name], modules)) for name in results}
@@ -139,7 +148,7 @@ class EnforcedPlan:
             outlook, planned = modules.outlook(results) or {}, self._pinned("entries", host)
             entries = [text for name in differing if planned is not None and results[name].get("plan_sha256")
                        for text in changed_entries(name, planned.get(name), outlook)]
-        return first_of([*self._switched_modules(host, results, modules.IS_ROLE), *self._older_objects(host, results),
+        return first_of([*self._switched_modules(host, results, is_only_use), *self._older_objects(host, results),
                          *entries, *(text for texts in problems.values() for text in texts)], "; ")
 
     def end_state_problem(self, host: str, use: int, items: Iterable[HostItem], read: ReadItems) -> str:
@@ -158,9 +167,9 @@ class EnforcedPlan:
     def _pinned(self, part: str, host: str) -> dict[str, Any] | None:
         return pinned_part(self._plan["pins"], part, host)
 
-    def _switched_modules(self, host: str, results: _Results, is_role: bool) -> Iterator[str]:
+    def _switched_modules(self, host: str, results: _Results, is_only_use: bool) -> Iterator[str]:
         hashes, parts = self._plan["hosts"][host], self._pinned("parts", host) or {}
-        if is_role and (own := [parts[name] for name in results if name in parts]):
+        if not is_only_use and (own := [parts[name] for name in results if name in parts]):
             # Another role of the playbook writes the other modules.
             hashes = {name: planned for name, planned in hashes.items() if parts.get(name) in own}
         # A plan that plan_report has made of a user's own tasks pins only changes.

@@ -130,7 +130,7 @@ def _changed_storage(planned: Mapping[str, Any], current: Mapping[str, Any]) -> 
         if old and new and old != new:
             yield f"node_state_dir: the configuration was planned in {old}, and would now be stored in {new}"
         elif old != new:
-            yield (f"node_remember or {role_variables(module)['remember'][0]}: the configuration of {module} was "
+            yield (f"node_remember or {role_variables(module)['remember']}: the configuration of {module} was "
                    f"planned {'as stored, and is now not' if old else 'as not stored, and is now'} stored")
 
 

@@ -18,28 +18,22 @@ from ..journal.written import written_so_far
 from ..judge.losses import ShownLosses
 from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
-from .window_settings import GUARD_TIMEOUT, TRIES, WindowSettings
+from .window_settings import GUARD_TIMEOUT, HAS_GUARD, TRIES, WindowSettings
 
 _NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
             "out with nodenet_hosts or --limit")
-# Ansible starts a process for each task, and the first task of apply has all hosts.
 _read_plan = cache(EnforcedPlan)
 
 
-class NotAsPlannedError(ValueError):
-    """The input or the protections of a run differ from its plan."""
-
-
 class Window:
-    """The window of one host in the playbook apply, or in a role. That has a guard only if it tries connections."""
+    """The window of one host."""
 
     def __init__(self, settings: WindowSettings) -> None:
         """Raise ``ValueError`` for invalid settings, and for those that contradict each other."""
         self.settings, value = settings, settings.value
         self.is_strict: bool = value("nodenet_strict")
         self.has_current_endpoints: bool = value("nodenet_current_endpoints")
-        #: Whether the node arms a guard. In check mode it only reports that it would.
-        self.has_guard: bool = value("nodenet_commit_confirm")
+        self.has_guard: bool = value(HAS_GUARD)
         self.guard_timeout: int = value(GUARD_TIMEOUT)
         self.is_timeout_given = GUARD_TIMEOUT in settings.given
         #: The position in ``nodenet_probes`` and the kind of each check.
@@ -49,18 +43,10 @@ class Window:
         self.plan_name: str = value("nodenet_plan")
         self.batches: list[int | str] = value("nodenet_serial")
         self.tries_connections: bool = value(TRIES)
-        if self.tries_connections and not self.has_guard:
-            raise ValueError(f"{TRIES}: true needs a guard to undo a write. Remove nodenet_commit_confirm: false")
-        # An invalid entry on one host stops the run before the first batch.
-        value("node_expect")
-        if value("nodenet_planned_input") and self.plan_name and self.has_current_endpoints:
+        self.has_planned_input = bool(value("nodenet_planned_input") and self.plan_name)
+        if self.has_planned_input and self.has_current_endpoints:
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
                              "to false")
-
-    @classmethod
-    def of_host(cls, host: str) -> Window:
-        """Return the window that the first task of apply has resolved and checked."""
-        return cls(WindowSettings.of_host(host))
 
     def guard_seconds(self, waves: int) -> int:
         """Return the time of the guard in a batch that Ansible writes in so many turns."""
@@ -83,8 +69,22 @@ class Window:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
         if self.is_strict and any(result.get("is_node") is False for result in results.values()):
             return _NO_NODE
-        problem = self.plan.node_problem(host, results, modules) if self.plan else ""
-        return problem + self.plan.about_play(host) if self.plan and problem and not modules.IS_ROLE else problem
+        problem = self.plan.node_problem(host, results, modules, self.settings.play.is_only_use) if self.plan else ""
+        return problem and problem + self.about_play(host)
+
+    def about_play(self, host: str) -> str:
+        """Return the result of ``EnforcedPlan.about_play``."""
+        return self.plan.about_play(host, self.settings.play) if self.plan else ""
+
+    def lost_protections(self, host: str) -> str:
+        """Return how the variables protect a host less than those of its plan; an empty text if they do not."""
+        if not self.plan:
+            return ""
+        for warning in self.plan.unpinned_protections(host, self.settings.play, self.batches):
+            Display().warning(warning)
+        weaker = first_of(dict.fromkeys(self.plan.weaker_settings(host, self.settings, self.settings.play.hosts)), ". ")
+        return weaker and (f"The window has less protection than the plan has shown. {weaker}{self.about_play(host)}. "
+                           f"{written_so_far()}. Use the planned values, or {PLAN_AGAIN}")
 
     @property
     def compares_losses(self) -> bool:
@@ -108,7 +108,7 @@ class Window:
 
     def _missing_protections(self) -> Iterator[str]:
         if not self.plan_name:
-            yield "a reviewed plan: run metal.nodenet.plan, and pass its plan.json as nodenet_plan"
+            yield "a reviewed plan: make one with --check or metal.nodenet.plan, and pass it as nodenet_plan"
         if not (self.probes or self.probe_tasks or self.tries_connections):
             yield "a probe: set nodenet_probes or nodenet_probe_tasks, or node_probe_expectations"
         if not self.has_guard:
@@ -116,50 +116,14 @@ class Window:
 
 
 def later_refusals(settings: WindowSettings) -> list[str]:
-    """Return a warning if apply would refuse the settings of a plan. It may still get other variables."""
+    """Return a warning if the write would refuse the settings of a plan. It may still get other variables."""
     if settings.problems:
-        # The description of the window calls them unknown. Their errors can quote secrets.
-        return []
+        # Their errors can quote secrets.
+        return [f"a write refuses these variables, which are invalid or undefined in this run: "
+                f"{first_names(sorted(settings.problems))}"]
     values = {**settings.values, "nodenet_plan": "this plan"}
     try:
         Window(settings._replace(values=values)).check_protections()
     except ValueError as error:
-        return [f"with these variables, apply refuses the plan: {error}"]
+        return [f"with these variables, a write refuses the plan: {error}"]
     return []
-
-
-def checked_windows(by_host: Mapping[str, WindowSettings], check_mode: bool) -> dict[str, Window]:
-    """Return the window of each host. Raises ``ValueError`` or ``StateError`` if one must stop the whole run."""
-    windows: dict[str, Window] = {}
-    invalid: dict[str, list[str]] = {}
-    for host, settings in by_host.items():
-        try:
-            window = windows[host] = Window(settings)
-            if not check_mode:
-                window.check_protections()
-        except ValueError as error:
-            invalid.setdefault(str(error).rstrip("."), []).append(host)
-    if invalid:
-        raise ValueError(f"{_with_hosts(invalid)}. {written_so_far()}")
-    weaker: dict[str, list[str]] = {}
-    about_play = ""
-    for host, window in windows.items():
-        if window.plan:
-            for text in dict.fromkeys(window.plan.weaker_settings(host, window.settings, len(windows))):
-                weaker.setdefault(text, []).append(host)
-                about_play = about_play or window.plan.about_play(host)
-            for warning in window.plan.unpinned_protections(host, window.batches, len(windows)):
-                Display().warning(warning)
-    if weaker:
-        raise NotAsPlannedError(less_protection(_with_hosts(weaker) + about_play))
-    return windows
-
-
-def less_protection(differences: str) -> str:
-    """Return the message for a run whose variables protect it less than those of its plan."""
-    return (f"The window has less protection than the plan has shown. {differences}. {written_so_far()}. Use the "
-            f"planned values, or {PLAN_AGAIN}")
-
-
-def _with_hosts(hosts_by_text: Mapping[str, list[str]]) -> str:
-    return first_of((f"{first_names(hosts)}: {text}" for text, hosts in hosts_by_text.items()), ". ")

@@ -1,42 +1,47 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Resolves the variables of a change window once for all hosts. The plan, its report and apply read the result."""
+"""Resolves the variables of a change window for one host. The plan, its report and the write read the result."""
 
 from __future__ import annotations
 
-import json
 import os
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
 
 from ...common.files import sha256_of
-from ...common.host_notes import HostNotes
 from ...common.runtime.templating import as_template, as_text
 from ...common.selection.host_pattern import first_host
 from ...common.variables.entry_lists import EXPECT
 from ...common.variables.expect_variables import read_expectations
-from ...common.variables.host_variables import variables_by_host
-from ...common.variables.preview_variables import preview_variable
-from ...common.variables.resolver import PLAYBOOK, given_value, resolve, value_or_default
-from ...common.variables.role_defaults import ROLE_DEFAULTS
-from ...common.variables.settings import Variables, audited_modules, role_variables, unstored_modules
+from ...common.variables.resolver import given_value, value_or_default
+from ...common.variables.settings import Variables, audited_modules, unstored_modules
 from ...common.variables.variable_table import VARIABLES
-from ...common.variables.variable_values import OF_GUARDED_WRITES
-from ..judge.gate import REFUSING, Gate
 from .probes import describe_probe, probe_steps
 
-SERIAL, TRIES, GUARD_TIMEOUT = "nodenet_serial", "node_probe_expectations", "nodenet_commit_confirm_timeout"
-_OF_GUARD = (*OF_GUARDED_WRITES, GUARD_TIMEOUT)
+SERIAL, TRIES, HAS_GUARD = "nodenet_serial", "node_probe_expectations", "nodenet_commit_confirm"
+GUARD_TIMEOUT = "nodenet_commit_confirm_timeout"
 #: The setting that says whether and where a host stores its configuration. Only a run with a plan has it.
 STORAGE = "storage"
-#: The key of a playbook's snapshot which says that the run has resolved the settings.
-HAS_SETTINGS = "has_settings"
 _PER_HOST = [name for name, variable in VARIABLES.items() if variable.in_window and variable.per_host]
-_STORED = HostNotes("window-settings")
+
+
+class PlaySettings(NamedTuple):
+    """What the play of a run adds to the inventory."""
+
+    #: The names of our variables that it sets, and its keyword ``serial``.
+    variables: Sequence[str] = ()
+    serial: Sequence[Any] = ()
+    #: The number of its hosts, and how many of them Ansible serves at once.
+    hosts: int = 1
+    forks: int = 1
+    #: Its strategy if hosts can overtake each other with it. There are no batches then.
+    free_strategy: str = ""
+    #: Whether this use of a role is the whole change.
+    is_only_use: bool = False
 
 
 class WindowSettings(NamedTuple):
@@ -46,19 +51,21 @@ class WindowSettings(NamedTuple):
     values: dict[str, Any]
     #: The error for each variable that has no value. It can quote a secret.
     problems: dict[str, str]
-    #: Whether the host refuses losses or other effects, or has expectations.
-    refuses_losses: bool = False
+    play: PlaySettings = PlaySettings()
     #: Whether a role saves its review as a plan.
     makes_plan: bool = False
-    #: Which of ``SERIAL`` and ``GUARD_TIMEOUT`` the user has set. Their defaults adapt to the forks.
+    #: The variables that the user has set. The defaults of ``SERIAL`` and ``GUARD_TIMEOUT`` adapt to the forks.
     given: Sequence[str] = ()
 
-    @classmethod
-    def of_host(cls, host: str) -> WindowSettings:
-        """Return what ``resolve_settings`` has found in an earlier task."""
-        if not (text := _STORED.get(host)):
-            raise ValueError(f"{host} was not among the hosts at the start of the playbook")
-        return cls(*json.loads(text))
+    def only(self, names: Collection[str]) -> WindowSettings:
+        """Return settings in which all other variables have their defaults."""
+        return self._replace(values={name: value for name, value in self.values.items() if name in names},
+                             problems={name: text for name, text in self.problems.items() if name in names})
+
+    def with_values(self, values: Mapping[str, Any]) -> WindowSettings:
+        """Return settings in which some variables have these values."""
+        return self._replace(values={**self.values, **values},
+                             problems={name: text for name, text in self.problems.items() if name not in values})
 
     def value(self, name: str) -> Any:
         """Return the value of a variable. Raises ``ValueError`` if it is invalid or undefined."""
@@ -67,48 +74,26 @@ class WindowSettings(NamedTuple):
         return self.values[name] if name in self.values else value_or_default(name, None)
 
 
-def resolve_settings(variables: Variables, play: Any) -> dict[str, WindowSettings]:
-    """Return the settings of each host of a play, and store them for later tasks."""
-    is_of_play = SERIAL in {*play.vars, *variables.extra}
-    of_run = _with_serial(WindowSettings({}, {}), lambda: given_batch_sizes(variables, play.hosts, is_of_play))
-    by_host = {host: _resolve(of_host, of_run) for host, of_host in variables_by_host(variables)}
-    _STORED.clear()
-    for host, settings in by_host.items():
-        _STORED.add(host, json.dumps(settings))
-    return by_host
+def resolve_settings(variables: Variables, read_serial: Callable[[], list[int | str] | None],
+                     has_plan: bool) -> WindowSettings:
+    """Return the settings of the host of a task.
 
-
-def role_settings(variables: Variables, role: str, is_pinned: bool, makes_plan: bool,
-                  read_serial: Callable[[], list[int | str] | None]) -> WindowSettings:
-    """Return the settings of a role's host. Only a role that has a guard, or enforces or makes a plan, has any.
-
-    ``read_serial``: returns the result of ``given_batch_sizes``.
+    ``read_serial``: returns the result of ``given_batch_sizes``. ``has_plan``: the run makes or enforces a plan.
     """
-    settings = WindowSettings({}, {}, makes_plan=makes_plan)
-    _add(settings, TRIES, resolve, variables, TRIES)
-    if settings.values.get(TRIES):
-        for name in _OF_GUARD:
-            _add(settings, name, _host_value, name, variables, name in variables.raw)
-        settings = _with_given_timeout(_with_serial(settings, read_serial), variables)
-    if not (is_pinned or makes_plan):
-        return settings
-    names = [*REFUSING, "nodenet_current_endpoints"]
-    if is_pinned:
-        names += ["nodenet_plan", "nodenet_strict"]
-    for name in names:
-        _add(settings, name, resolve, variables, name)
-    _add(settings, EXPECT, _host_value, EXPECT, variables, True)
-    if role == "node":
+    settings, given = WindowSettings({}, {}), []
+    for name in _PER_HOST:
+        _add(settings, name, _host_value, name, variables)
+    for name in {HAS_GUARD, GUARD_TIMEOUT}.difference(settings.problems):
+        if given_value(name, variables.read(name)) is not None:
+            given.append(name)
+    _add(settings, SERIAL, read_serial)
+    if SERIAL in settings.values:
+        if settings.values[SERIAL] is not None:
+            given.append(SERIAL)
+        settings.values[SERIAL] = batch_sizes(settings.values[SERIAL])
+    if has_plan:
         _add(settings, STORAGE, _storage, variables)
-    return settings
-
-
-def with_protections_of_play(settings: WindowSettings, variables: Variables, names: Collection[str]) -> WindowSettings:
-    """Return the settings that a role's review pins. Apply must not drop those in ``names``, which the play sets."""
-    pinned = WindowSettings(dict(settings.values), dict(settings.problems))
-    for name in filter(names.__contains__, _OF_GUARD):
-        _add(pinned, name, _host_value, name, variables, True)
-    return pinned
+    return settings._replace(given=given)
 
 
 def batch_sizes(given: list[int | str] | None) -> list[int | str]:
@@ -135,35 +120,6 @@ def _sizes(texts: Sequence[str]) -> list[int | str]:
     return [size if size.endswith("%") else int(size) for size in map(str.strip, texts)]
 
 
-def _with_serial(settings: WindowSettings, read: Callable[[], list[int | str] | None]) -> WindowSettings:
-    _add(settings, SERIAL, read)
-    if SERIAL not in settings.values:
-        return settings
-    given = settings.values[SERIAL]
-    settings.values[SERIAL] = batch_sizes(given)
-    return settings if given is None else settings._replace(given=[*settings.given, SERIAL])
-
-
-def _with_given_timeout(settings: WindowSettings, variables: Variables) -> WindowSettings:
-    if GUARD_TIMEOUT in settings.problems or given_value(GUARD_TIMEOUT, variables.read(GUARD_TIMEOUT)) is None:
-        return settings
-    return settings._replace(given=[*settings.given, GUARD_TIMEOUT])
-
-
-def _resolve(variables: Variables, of_run: WindowSettings) -> WindowSettings:
-    settings = WindowSettings(dict(of_run.values), dict(of_run.problems), given=of_run.given)
-    # A variable may refer to a default of the roles.
-    with_defaults = variables.of_values({**ROLE_DEFAULTS, **variables.raw})
-    for name in _PER_HOST:
-        _add(settings, name, _host_value, name, with_defaults, name in variables.raw)
-    settings = _with_given_timeout(settings, with_defaults)
-    if variables.raw.get(PLAYBOOK) == "plan" or settings.values.get("nodenet_plan"):
-        _add(settings, STORAGE, _storage, with_defaults)
-    with suppress(AnsibleActionFail, TypeError):
-        return settings._replace(refuses_losses=bool(settings.values.get(EXPECT) or Gate.of(with_defaults).refused))
-    return settings
-
-
 def _add(settings: WindowSettings, name: str, read: Callable[..., Any], *arguments: Any) -> None:
     try:
         settings.values[name] = read(*arguments)
@@ -171,10 +127,10 @@ def _add(settings: WindowSettings, name: str, read: Callable[..., Any], *argumen
         settings.problems[name] = str(getattr(error, "message", error))
 
 
-def _host_value(name: str, variables: Variables, is_set: bool) -> Any:
+def _host_value(name: str, variables: Variables) -> Any:
     if name == EXPECT:
         return [entry.text for entry in read_expectations(variables.raw, variables.read)]
-    value = value_or_default(name, variables.read(name) if is_set else None)
+    value = value_or_default(name, variables.read(name))
     if name == "nodenet_probes" and value:
         own_names = {str(variables.get(own)).lower() for own in ("inventory_hostname", "ansible_host")}
         return [{**step, "text": describe_probe(value[step["position"]], step["kind"], own_names)}
@@ -189,24 +145,7 @@ def _host_value(name: str, variables: Variables, is_set: bool) -> Any:
 
 def _storage(variables: Variables) -> dict[str, Any]:
     """Return ``node_persistence``, and the directory in which each module stores its configuration, or null."""
-    unstored = unstored_modules(variables)
-    directories: dict[str, str | None] = {}
-    for module in audited_modules(variables, has_calico=False):
-        # Only an extra variable gives a module a directory of its own.
-        own = role_variables(module)["state_dir"][0]
-        directory = (variables.read(own) if own in variables.extra else None) or variables.read("node_state_dir")
-        directories[module] = None if module in unstored else os.path.normpath(str(directory))
-    return {"node_persistence": variables.is_on("node_persistence", True), "directories": directories}
-
-
-def planned_input(variables: Variables) -> str:
-    """Return the path of the plan whose cluster file replaces the source of the cluster; empty if there is none."""
-    playbook = variables.raw.get(PLAYBOOK)
-    if playbook not in ("plan", "apply"):
-        return ""
-    # Apply has checked these variables. In a plan, they may use others that only apply gets.
-    with suppress(AnsibleActionFail):
-        if resolve(variables, "nodenet_planned_input") and not preview_variable(variables):
-            path = resolve(variables, "nodenet_plan")
-            return os.path.realpath(os.path.expanduser(path)) if path else ""
-    return ""
+    unstored, directory = unstored_modules(variables), os.path.normpath(str(variables.read("node_state_dir")))
+    return {"node_persistence": variables.is_on("node_persistence", True),
+            "directories": {module: None if module in unstored else directory
+                            for module in audited_modules(variables, has_calico=False)}}

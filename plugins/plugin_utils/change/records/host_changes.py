@@ -18,7 +18,7 @@ Pins = Mapping[str, dict[str, Any]]
 
 
 class HostChanges(NamedTuple):
-    """What a role, plan or apply has found on one host."""
+    """What a look has found on one host."""
 
     host: str
     #: In the order in which they run, each with the host's gate. In a role, this field and the next one include the
@@ -27,19 +27,19 @@ class HostChanges(NamedTuple):
     joint: JointResult = JointResult()
     #: Why its changes are unknown. If it has modules, it may have more changes than these.
     error: str = ""
-    is_unreachable: bool = False
     #: The losses in the plan to which the host is pinned.
     shown: ShownLosses | None = None
-    #: For a review that is saved: what it pins, and the result of ``cluster_note``.
+    #: For a review that is saved: what it pins, its cluster, and the result of ``describe_protections``.
     pins: Pins = {}
     cluster: str = ""
+    protections: Mapping[str, Sequence[str]] = {}
     #: The arguments of each module, with which a later role plans it again.
     sent: Mapping[str, Mapping[str, Any]] = {}
     #: See ``HostEvidence``.
     turn: int = 0
     #: What earlier runs mean for this one: a guard that is still armed, or a rollback of the same change.
     warnings: Sequence[str] = ()
-    #: For a guarded write: see ``HostRecord.sets_sysctls``.
+    #: See ``HostRecord``.
     sets_sysctls: bool = False
     #: What changes besides rules and their stored configuration.
     system: Sequence[SystemChange] = ()

@@ -9,7 +9,6 @@ import fcntl
 import json
 import os
 import pickle
-import shutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
@@ -26,8 +25,6 @@ from ..judge.verdict import Ruling, Verdict
 from .host_changes import HostChanges
 
 _FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
-#: The names of the reviews of the two playbooks. Each use of a role has a name of its own.
-OF_PLAN, OF_APPLY = "plan", "apply"
 
 
 class VerdictNotes(NamedTuple):
@@ -41,6 +38,8 @@ class VerdictNotes(NamedTuple):
     moves: Mapping[str, Sequence[str]] = {}
     #: The entries that are not met.
     unmet: Sequence[str] = ()
+    #: See ``Verdict``.
+    taken_over: Sequence[str] = ()
 
     @classmethod
     def of(cls, verdict: Verdict) -> VerdictNotes:
@@ -51,13 +50,15 @@ class VerdictNotes(NamedTuple):
                     if floating.is_released and not floating.after],
                    {floating.address: hosts for floating in verdict.floating_ips if (hosts := _moved_on(floating))},
                    sorted({result.text for result in verdict.expectations
-                           if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}))
+                           if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}),
+                   sorted(verdict.taken_over))
 
     def joined(self, later: VerdictNotes) -> VerdictNotes:
         """Return the notes about two verdicts of one run."""
         breaks = [connections for connections in later.accepted_breaks if connections not in self.accepted_breaks]
         return VerdictNotes([*self.accepted_breaks, *breaks], sorted({*self.released, *later.released}),
-                            {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}))
+                            {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}),
+                            sorted({*self.taken_over, *later.taken_over}))
 
 
 def _moved_on(floating: FleetFloatingIP) -> list[str]:
@@ -76,13 +77,21 @@ class ReviewedUse:
     #: The hosts of its play, and those of the uses that follow.
     hosts: list[str]
     later_hosts: list[str] = field(default_factory=list)
-    #: Whether it is a part of the command's review. A real run and a removal are not.
+    #: Whether it is a part of the command's review. A real run, a removal and the playbook plan are not.
     is_part: bool = True
     #: The number of hosts that ``--limit`` has left out.
     beyond_limit: int = 0
     #: Where the review is saved; empty if it is not.
     report_folder: str = ""
+    #: Whether it writes nothing, and the name of its files if it is a review of its own.
+    is_check: bool = True
+    own_name: str = ""
+    #: Its inventory, hosts and limit, as lines by subject.
+    selection: dict[str, list[str]] = field(default_factory=dict)
     is_pinned: bool = False
+    #: Whether one host that cannot be read stops all others, and what else fails the review: see ``plan_fails_on``.
+    needs_all_hosts: bool = False
+    fail_on: list[str] = field(default_factory=list)
     #: The hosts whose records wait for a verdict, and those whose records later real runs are judged with.
     waiting: list[str] = field(default_factory=list)
     passed: list[str] = field(default_factory=list)
@@ -90,10 +99,10 @@ class ReviewedUse:
     notes: Sequence[Any] = ()
     #: For a review: the result of ``serial_batches``.
     serial_batches: list[dict[str, int]] = field(default_factory=list)
-    #: For a real run: how many batches have written an edit under a guard.
+    #: For a real run: how many batches have written an edit.
     written_batches: int = 0
-    #: Whether some of the hosts that were judged last are written under a guard.
-    has_batches: bool = False
+    #: The run of the hosts that were judged last; empty if none of them is written in a batch.
+    run_id: str = ""
 
 
 @dataclass
@@ -110,10 +119,6 @@ class ReviewStore:
     #: The directories with a plan to which the command is pinned, and the plans that it has removed.
     kept_folders: list[str] = field(default_factory=list)
     replaced_plans: list[str] = field(default_factory=list)
-    #: The floating IPs that move between hosts, by the verdict of apply about all of them.
-    taken_over: list[str] = field(default_factory=list)
-    #: The batches of apply.
-    batches: list[list[str]] = field(default_factory=list)
     #: The ``VerdictNotes`` of all verdicts that have approved a write.
     notes: Sequence[Any] = ()
 
@@ -207,16 +212,14 @@ def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
     return {host: record for host in hosts if (record := read_record(review, host))}
 
 
-def begin_review(review: str) -> None:
-    """Forget what an earlier run of the same playbook has found. One command can have several."""
-    with ReviewStore.locked() as store:
-        store.taken_over, store.batches, store.notes = [], [], ()
-        shutil.rmtree(_folder() / review, ignore_errors=True)
-
-
 def marker_of(use_name: str) -> Path:
     """Return the file that exists if a change of some host needs the entries and routes of all hosts."""
     return _folder() / f"{use_name}.compares"
+
+
+def unjoined_marker_of(use_name: str) -> Path:
+    """Return the file that exists if the look has not added all hosts to the review."""
+    return _folder() / f"{use_name}.unjoined"
 
 
 def file_name(role: str) -> str:

@@ -97,7 +97,7 @@ def format_movement(fleet: Fleet) -> str:
     """Return which service ports get other endpoints, in a plan for current endpoints."""
     hosts = compact_hosts(sorted({host for hosts in fleet.moved.values() for host in hosts}))
     moved = f"{first_of(sorted(fleet.moved))} moved on {hosts}" if fleet.moved else "none moved"
-    return f"{moved}. Apply reads them again"
+    return f"{moved}. The write reads them again"
 
 
 def format_summary(fleet: Fleet, preview: ManifestReport | None = None, equal: Collection[str] = ()) -> str:

@@ -70,18 +70,19 @@ def refusal(verdict: Verdict, texts: str) -> str:
     return f"{'losses' if has_losses else 'effects'} are refused: {texts}"
 
 
-def not_as_planned(problems: Mapping[str, str], unreachable: Collection[str]) -> str:
-    """Return the message of a pinned run in which some hosts differ from the plan. ``problems``: by host."""
+def hosts_have_failed(problems: Mapping[str, str], unreachable: Collection[str], is_pinned: bool) -> str:
+    """Return the message of a run that needs all hosts, some of which have failed or differ from the plan."""
     hosts_by_problem: dict[str, list[str]] = {}
     for host, problem in problems.items():
         hosts_by_problem.setdefault(problem, []).append(host)
     causes = first_of((f"{compact_hosts(hosts)}: {problem}" for problem, hosts in hosts_by_problem.items()), ". ")
+    start = f"{compact_hosts(problems)}: {'not as planned' if is_pinned else 'failed'}. {written_so_far()}"
     if all(host in unreachable for host in problems):
         patterns = split_host_pattern(context.CLIARGS.get("subset") or "all")
         limit = ",".join([*patterns, *(f"!{host}" for host in problems)])
-        return (f"{compact_hosts(problems)}: not as planned. {written_so_far()}. {causes}. To write the plan on the "
-                f"other hosts, repeat the command with: --limit {shlex.quote(limit)}")
-    return f"{compact_hosts(problems)}: not as planned. {written_so_far()}, so {PLAN_AGAIN}. {causes}"
+        return (f"{start}. {causes}. To write the {'plan on the ' if is_pinned else ''}other hosts, repeat the command "
+                f"with: --limit {shlex.quote(limit)}")
+    return f"{start}, so {PLAN_AGAIN}. {causes}" if is_pinned else f"{start}. {causes}"
 
 
 def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Tells the reviewer of a plan which hosts it covers, and what will protect them during apply."""
+"""Tells the reviewer of a plan which hosts it covers, and what will protect them during the write."""
 
 from __future__ import annotations
 
@@ -21,20 +21,25 @@ _MAX_LINES = 12
 _REFUSALS = [name for name in VARIABLES if name.endswith("_refuse")]
 
 
-def describe_window(inventory: Sequence[str], pattern: Any, limit: str | None,
-                    by_host: Mapping[str, WindowSettings]) -> dict[str, list[str]]:
-    """Return the option ``window`` of ``plan_report``: lines by subject."""
+def describe_selection(inventory: Sequence[str], pattern: Any, limit: str | None) -> dict[str, list[str]]:
+    """Return the lines about the hosts of a run, by subject."""
+    return {"Inventory": [_short_path(str(source)) for source in inventory] or ["none"],
+            "Hosts": [str(pattern)], "Limit": [str(limit or "none")]}
+
+
+def describe_window(selection: Mapping[str, list[str]],
+                    by_host: Mapping[str, Mapping[str, Sequence[str]]]) -> dict[str, list[str]]:
+    """Return the lines by subject. ``by_host``: the result of ``describe_protections`` for each host."""
     hosts_by_line: dict[str, dict[str, list[str]]] = {}
-    for host, settings in by_host.items():
-        for subject, lines in _of_host(settings).items():
+    for host, protections in by_host.items():
+        for subject, lines in protections.items():
             for line in dict.fromkeys(lines):
                 hosts_by_line.setdefault(subject, {}).setdefault(line, []).append(host)
-    return {"Inventory": [_short_path(str(source)) for source in inventory] or ["none"],
-            "Hosts": [str(pattern)], "Limit": [str(limit or "none")],
-            **{subject: _with_hosts(lines, len(by_host)) for subject, lines in hosts_by_line.items()}}
+    return {**selection, **{subject: _with_hosts(lines, len(by_host)) for subject, lines in hosts_by_line.items()}}
 
 
-def _of_host(settings: WindowSettings) -> dict[str, list[str]]:
+def describe_protections(settings: WindowSettings) -> dict[str, list[str]]:
+    """Return the lines about the protections of one host, by subject."""
     subjects: dict[str, Callable[[_Value], Iterator[str]]] = {
         "Strict": _strict, "Batches": partial(_batches, settings.given), "Guard": partial(_guard, settings.given),
         "Probes": _probes, "Refused effects": _refusals}
@@ -43,14 +48,14 @@ def _of_host(settings: WindowSettings) -> dict[str, list[str]]:
         try:
             lines[subject] = list(describe(settings.value)) or ["none"]
         except ValueError:
-            # The error could quote a secret. A value may also use a variable that only apply has.
+            # The error could quote a secret. A value may also use a variable that only the write has.
             lines[subject] = ["unknown, because a variable is invalid or undefined in this run"]
     return lines
 
 
 def _strict(value: _Value) -> Iterator[str]:
     if value("nodenet_strict"):
-        yield ("yes. Apply demands a plan and a probe. It refuses hosts that are not Nodes, and losses that "
+        yield ("yes. The write demands a plan and a probe. It refuses hosts that are not Nodes, and losses that "
                "this plan does not show")
     else:
         yield "no"

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,21 +17,16 @@ from ...common.cluster.file import load_items
 from ...common.files import write_private
 from ...common.plan_value import INSTEAD, TOO_LARGE, value_of_plan
 from ...common.report.earlier_files import PLAN_REPORT
-from ...common.report.output import print_report, show
+from ...common.report.output import print_report
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, write_junit, write_page
 from ...common.runtime.awx import is_awx_job, passes_on_statistics
-from ...common.selection.same_machines import same_machine_warnings
 from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
-from ..pin.window_settings import HAS_SETTINGS
-from ..records.host_changes import HostChanges
-from ..records.machines import noted_machines
 from ..records.statistics import note_plan
-from ..records.store import OF_PLAN, read_record
 from . import containers
-from .fleet import Fleet, judge_fleet, read_fleet
+from .fleet import Fleet, read_fleet
 from .formats import (
     change_data,
     format_counts,
@@ -49,36 +44,21 @@ from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
 from .refusal import advice, pin_option, write_command
 
+WITHOUT_CALICO = ("the cluster has Calico, but its rules are not in this plan. Set node_calico_nat: true to manage "
+                  "them, or false to leave them out of audits, too")
+
 
 def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapping[str, Any]) -> dict[str, Any]:
     """Write and print the report of a plan. Return the result of ``plan_report``.
 
     ``arguments``: its options. ``variables``: those of each host.
     """
-    hosts, errors, snapshot = arguments["hosts"], arguments["errors"], arguments["snapshot"]
-    has_all_hosts = not snapshot.get("beyond_limit")
-    if HAS_SETTINGS in snapshot:
-        fleet = judge_fleet((_planned(host, errors.get(host, "")) for host in hosts), has_all_hosts=has_all_hosts)
-        fleet.same_machines = same_machine_warnings(noted_machines(), hosts)
-    else:
-        fleet = read_fleet(results_folder(arguments["results_dir"] or ""), hosts, errors, has_all_hosts=has_all_hosts)
-    fleet.beyond_limit = snapshot.get("beyond_limit", 0)
+    snapshot = arguments["snapshot"]
+    fleet = read_fleet(results_folder(arguments["results_dir"] or ""), arguments["hosts"], arguments["errors"],
+                       has_all_hosts=True)
     if snapshot.get("calico"):
         _warn_about_calico(fleet, variables)
-    report = report_fleet(fleet, arguments, dest)
-    has_other_way = fleet.unwritable or fleet.beside_proxy or fleet.containers or is_awx_job()
-    if HAS_SETTINGS in snapshot and dest and not has_other_way:
-        show(printable(f"Review {report['html']}, then pass {report['plan_json']} to metal.nodenet.apply as "
-                       "nodenet_plan"))
-    return report
-
-
-def _planned(host: str, error: str) -> HostChanges:
-    """Return the record of the playbook plan. ``error``: that of a task which has failed or timed out."""
-    record = read_record(OF_PLAN, host)
-    if record and (record.error or not error):
-        return record
-    return HostChanges(host, error=error or "no module recorded a result")
+    return report_fleet(fleet, arguments, dest)
 
 
 def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
@@ -105,13 +85,14 @@ def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
             **paths, "failure": ". ".join(filter(None, failures))}
 
 
-def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any]) -> tuple[list[str], str]:
+def write_review(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any], window: Mapping[str, Any],
+                 fail_on: Collection[str]) -> tuple[list[str], str]:
     """Write the review of a role as a plan. Return the lines that name it, and its pin if it has one.
 
-    It does not replace the files of the playbook plan, which apply may still need. Raises ``OSError``.
+    ``window``: the result of ``describe_window``. ``fail_on``: that of ``plan_fails_on``. Raises ``OSError``.
     """
-    paths = _write_plan(fleet, folder, name, snapshot)
-    write_junit(folder, name, plan_cases(fleet, ()), _about_plan(fleet, snapshot, None))
+    paths = _write_plan(fleet, folder, name, snapshot, {} if fleet.containers else window)
+    write_junit(folder, name, plan_cases(fleet, fail_on), _about_plan(fleet, snapshot, None))
     return _page_line(fleet, paths), _pin(fleet, paths)
 
 
@@ -130,8 +111,7 @@ def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
     hosts = [host for group in fleet.groups if [one.name for one in group.modules] == ["kube_nat_chains"]
              for host in group.hosts if host in variables and "node_calico_nat" not in variables[host]]
     if hosts:
-        fleet.warnings["the cluster has Calico, but its rules are not in this plan. Set node_calico_nat: true to "
-                       "manage them, or false to leave them out of audits, too"] = hosts
+        fleet.warnings[WITHOUT_CALICO] = hosts
 
 
 def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Saves the review of a role as a plan, and compares the input of a role with the plan to which it is pinned."""
+"""Saves the review of a role as a plan."""
 
 from __future__ import annotations
 
@@ -12,59 +12,57 @@ from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleError
-from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.pod_names import beside_snapshot, write_pod_names
 from ...common.cluster.reduce import ReducedFile
 from ...common.cluster.saved_pods import saved_pod_directory
 from ...common.cluster.snapshot import SnapshotFolder
-from ...common.node.rule_request import reduced_cluster
-from ...common.report.values import first_of
-from ...common.runtime.private_names import task_of
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
-from ...common.variables.variable_origin import variables_of_play
-from ..look.node_plan import NodePlan, plain
+from ...common.variables.blank_variables import is_role_default
+from ...common.variables.settings import Variables
+from ..look.host_settings import HostSettings
+from ..look.host_steps import plain
+from ..look.modules import NodeModules
+from ..look.node_plan import NodePlan
 from ..pin.end_state import end_state_pins
 from ..pin.pins import input_pins, pins_of
-from ..pin.window import less_protection
-from ..pin.window_settings import with_protections_of_play
-from ..records.host_changes import Pins
+from ..pin.window import later_refusals
+from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore, file_name
-from ..report.write import write_review
+from ..report.containers import container_review
+from ..report.window import describe_protections
+from ..report.write import WITHOUT_CALICO, write_review
+from ..write.running_batch import with_batch_warning
+from .cluster import ClusterFacts
+from .entry import HostEntry
 from .playbook_uses import role_uses
-from .steps import RoleSteps
 from .uses import UseReview
 
 
-def remove_last_review(role: RoleSteps) -> None:
+def remove_last_review(variables: Variables, role: str, folder: str) -> None:
     """Remove the review of an earlier command, unless this one is pinned to it."""
     with ReviewStore.locked() as store:
-        if file_name(role.name) not in store.names.get(role.report_folder, ()):
-            store.claim_files(role.report_folder, role.name, len(role_uses()) > 1, set(_pinned_plans(role)))
+        if file_name(role) not in store.names.get(folder, ()):
+            store.claim_files(folder, role, len(role_uses()) > 1, set(_pinned_plans(variables)))
 
 
-def _pinned_plans(role: RoleSteps) -> Iterator[str]:
-    is_check, playbook = role.variables.raw.get("ansible_check_mode"), running_playbook()
+def _pinned_plans(variables: Variables) -> Iterator[str]:
+    is_check, playbook = variables.raw.get("ansible_check_mode"), running_playbook()
     # The later roles of a check take part in its review.
     reviewing = [use.play for use in role_uses() if is_check and use.distance > 0]
     values = [use.value("nodenet_plan") for use in role_uses() if use.play not in reviewing]
     if playbook:
         values += [play.vars.get("nodenet_plan") for play in playbook.plays if play not in reviewing]
     if not is_check:
-        # The playbook may go on with apply, which the inventory pins.
-        values.append(role.variables.raw.get("nodenet_plan"))
+        # The inventory pins the play that writes.
+        values.append(variables.raw.get("nodenet_plan"))
     for value in filter(None, values):
         # If a path is not known yet, its play refuses a plan that this run has replaced.
         with suppress(AnsibleError):
-            yield str(Path(str(evaluate(role.variables.templar, value))).expanduser().resolve())
-
-
-def cluster_note(role: RoleSteps) -> str:
-    """Return the files in ``node_cluster`` and what they were reduced to; an empty text if there are none."""
-    cluster = _node_cluster(role)
-    return json.dumps(cluster) if cluster else ""
+            yield str(Path(str(evaluate(variables.templar, value))).expanduser().resolve())
 
 
 def save_review(review: UseReview, folder: str, names: Sequence[str]) -> tuple[list[str], str]:
@@ -75,54 +73,53 @@ def save_review(review: UseReview, folder: str, names: Sequence[str]) -> tuple[l
         snapshot = _shared_snapshot(review.clusters, Path(folder))
     except ClusterFileError as error:
         raise OSError(str(error)) from None
-    results = [write_review(review.fleet, Path(folder), name, snapshot) for name in names]
+    results = [write_review(review.fleet, Path(folder), name, snapshot, review.window, review.fail_on)
+               for name in names]
     return results[0]
 
 
-def pin_problem(role: RoleSteps) -> str:
-    """Return how the protections or the cluster of a host differ from its plan; an empty text if they do not."""
-    plan = role.window.plan
-    if plan is None:
-        return ""
-    hosts = len(role.variables.raw["ansible_play_hosts_all"])
-    if weaker := first_of(plan.weaker_settings(role.host, role.window.settings, hosts), ". "):
-        return less_protection(weaker)
-    # If the plan has no snapshot or the host has no node_cluster, only the hashes of the node's changes are compared.
-    if plan.has_snapshot and plan.pins_objects(role.host) and (cluster := _node_cluster(role)):
-        return plan.input_problem(cluster[1]._asdict(), is_role=True)
-    return ""
-
-
-def _node_cluster(role: RoleSteps) -> tuple[Any, ReducedFile] | None:
-    for options in map(role.options, role.names()):
-        values = options.values
-        is_sent = values.get("cluster") and not boolean(values.get("remote_src"), strict=False)
-        if is_sent and options.variables["cluster"] == "node_cluster" and values.get("state") != "absent":
-            return values["cluster"], reduced_cluster(role.action, role.variables.raw, values["cluster"])
-    return None
-
-
 def _shared_snapshot(clusters: Collection[str], folder: Path) -> dict[str, Any]:
-    """Store the snapshot that apply would make of ``node_cluster``, if all hosts have the same files."""
+    """Store the snapshot of the cluster beside the plan, if all hosts have the same one."""
     if len(clusters) != 1 or "" in clusters:
         return {}
-    files, fields = json.loads(next(iter(clusters)))
+    source, fields = json.loads(next(iter(clusters)))
     reduced = ReducedFile(*fields)
     snapshot = SnapshotFolder(str(folder / "snapshots")).write(Path(reduced.path).read_bytes(),
                                                                saved_pod_directory(reduced.path))
     write_pod_names(beside_snapshot(snapshot.path), reduced.pod_names, snapshot.sha256)
-    return {"sha256": snapshot.sha256, "path": snapshot.path,
-            "source": files if isinstance(files, str) else ", ".join(map(str, files))}
+    return {"sha256": snapshot.sha256, "path": snapshot.path, "source": source,
+            "services": ClusterFacts.of(reduced).services}
 
 
-def pins_of_role(role: RoleSteps, plan: NodePlan, is_later_part: bool) -> Pins:
-    """Return what the review of a role pins for a host. ``is_later_part``: see ``pins_of``."""
-    task = task_of(role.action)
-    # These two say only where a review is.
-    names = [name for name in variables_of_play(role.variables, task) if name not in ("nodenet_dir", "nodenet_plan")]
-    settings = with_protections_of_play(role.window.settings, role.variables, names)
-    pins = pins_of(settings, {name: role.options(name) for name in plan.results}, *plan, is_later_part=is_later_part)
-    if role.use_of_node is not None:
-        pins = {**pins, **end_state_pins(role.record.end_state, role.use_of_node)}
-    return dict(plain({**pins, **input_pins(role.sent, plan.results),
-                       "play": {"variables": names, "serial": task.get_play().serial}}))
+def as_saved(changes: HostChanges, entry: HostEntry, modules: NodeModules, plan: NodePlan,
+             is_later_part: bool) -> HostChanges:
+    """Return the changes of a host with the warnings about its variables, and with what a saved review has of it.
+
+    ``plan``: that of the host's own modules. ``is_later_part``: see ``pins_of``.
+    """
+    settings, window_settings = modules.settings, entry.window_settings
+    if not container_review():
+        changes = with_batch_warning(changes, window_settings)
+    if not entry.makes_plan:
+        return changes
+    pins = pins_of(window_settings, {name: modules.options(name) for name in plan.results}, *plan,
+                   is_later_part=is_later_part)
+    if settings.use_of_node is not None:
+        pins = {**pins, **end_state_pins(modules.record.end_state, settings.use_of_node)}
+    play = {"variables": window_settings.play.variables, "serial": window_settings.play.serial}
+    warnings = [*changes.warnings, *later_refusals(window_settings)]
+    switch = "node_calico_nat"
+    if ClusterFacts.of(settings.export).has_calico and is_role_default(switch, entry.variables.raw[switch]):
+        warnings.append(WITHOUT_CALICO)
+    return changes._replace(pins=plain({**pins, **input_pins(modules.sent, plan.results), "play": play}),
+                            cluster=_cluster_note(settings), protections=describe_protections(window_settings),
+                            warnings=warnings)
+
+
+def _cluster_note(settings: HostSettings) -> str:
+    """Return the name of the cluster's source and what it was reduced to; an empty text if there is none."""
+    if not (file := settings.node_cluster):
+        return ""
+    files = next(options.values["cluster"] for module, options in settings.steps.items()
+                 if module in settings.clusters and options.variables["cluster"] == "node_cluster")
+    return json.dumps([settings.source or ", ".join(map(str, check_type_list(files))), file])

@@ -18,6 +18,7 @@ from ...common.runtime.private_names import inventory_of
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
 from ..write.batches import BatchLimits, plan_batches
+from .request import REQUEST, RoleRequest
 
 _ROLES = ("metal.nodenet.node", "metal.nodenet.kube_nat", "metal.nodenet.calico_nat")
 _WITH_REVIEW = (None, "main", "review", "main.yml", "review.yml")
@@ -88,6 +89,6 @@ def _tasks(items: Iterable[Any]) -> Iterator[Any]:
 
 def _begins_review(task: Any) -> bool:
     if task.action == "metal.nodenet._change_step":
-        return bool(task.args.get("step") == "look")
+        return task.args.get("step") == "look" and RoleRequest(**task.get_vars().get(REQUEST, {})).joins_review
     return (task.action.endswith("include_role") and task.args.get("name") in _ROLES
             and task.args.get("tasks_from") in _WITH_REVIEW)

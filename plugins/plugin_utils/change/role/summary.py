@@ -20,7 +20,7 @@ from ansible.utils.display import Display
 
 from ...common.host_notes import HostNotes
 from ...common.node.role_task import take_notes
-from ...common.report.output import show_report
+from ...common.report.output import print_report, show_report
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.running_playbook import RunState, add_last_statistics
 from ..journal.entries import all_entries, current_entries
@@ -32,9 +32,10 @@ from ..records.host_changes import HostChanges
 from ..records.machines import noted_machines
 from ..records.statistics import review_statistics
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records, remove_files
+from ..report import containers
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
-from ..report.refusal import not_as_planned, with_advice, write_command
+from ..report.refusal import hosts_have_failed, with_advice, write_command
 from ..write.result import EARLIER_ENDS, finish_result, result_statistics
 from .plan import save_review
 from .uses import RecordedUse, UseReview, review_uses
@@ -47,8 +48,8 @@ RUN = RunState()
 PINNED_CHECK = HostNotes("pinned-check")
 
 
-def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> None:
-    """Judge the waiting hosts of a use. ``waits``: other uses follow."""
+def end_use(store: ReviewStore, use: ReviewedUse, waits: bool, unreached: Sequence[str] = ()) -> None:
+    """Judge the waiting hosts of a check. ``waits``: other uses follow. ``unreached``: see ``review_uses``."""
     hosts, use.waiting = use.waiting, []
     marker_of(use.name).unlink(missing_ok=True)
     if use.is_part and context.CLIARGS.get("check"):
@@ -57,32 +58,41 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool) -> None:
             _show_command(store)
         return
     # In a real run, the hosts of earlier parts may have been written.
-    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], machines=noted_machines())
-    saved = _save(store, _of_command(store)[-1]) if use.report_folder else ([], "")
-    show_review(store, review, *saved)
+    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], unreached, machines=noted_machines())
+    saved: tuple[list[str], str] = [], ""
+    if use.own_name:
+        saved = _save_as(review, use.report_folder, [containers.NAME if review.fleet.containers else use.own_name])
+    elif use.report_folder:
+        saved = _save(store, _of_command(store)[-1])
+    show_review(store, review, *saved, is_last=bool(use.own_name))
     use.passed, use.notes = [] if review.is_refused else hosts, VerdictNotes.of(review.fleet.verdict)
 
 
-def show_review(store: ReviewStore, review: UseReview, saved: Sequence[str] = (), pin: str = "") -> None:
-    """Print a summary. This is the only place that prints a refusal. The last arguments: see ``save_review``."""
+def show_review(store: ReviewStore, review: UseReview, saved: Sequence[str] = (), pin: str = "",
+                is_last: bool = False) -> None:
+    """Print a summary. This is the only place that prints a refusal.
+
+    ``saved`` and ``pin``: see ``save_review``. ``is_last``: nothing follows it, so it can wait for Ansible's recap.
+    """
     entries = format_entries(review.fleet)
     red = {line for line, is_red in entries if is_red}
     last = write_command(review.fleet.verdict, pin)
     if review.is_refused:
-        refusal = _refusal(review, pin)
+        refusal = _refusal(review, pin, is_last)
         note_refusal(review.hosts, refusal)
         red.add(refusal)
         last = ["", refusal]
-    show_report([*(line for line, _is_red in entries), "", *format_counts(review.fleet), *saved, *last], red=red)
+    lines = [*(line for line, _is_red in entries), "", *format_counts(review.fleet), *saved, *last]
+    (print_report if is_last else show_report)(lines, red=red)
     for name, counted in review.counted().items():
         store.counted[name] = dict(Counter(store.counted.get(name)) | counted)
 
 
-def _refusal(review: UseReview, pin: str) -> str:
+def _refusal(review: UseReview, pin: str, is_plan: bool) -> str:
     fleet = review.fleet
-    if fleet.failed and review.is_pinned:
-        return with_advice(not_as_planned(fleet.failed, RUN.unreachable_hosts()), fleet.verdict)
-    message = plan_failure_message(fleet, (), pin=pin)
+    if fleet.failed and review.needs_all_hosts and not (is_plan or (fleet.wrong_cluster and not review.is_pinned)):
+        return with_advice(hosts_have_failed(fleet.failed, RUN.unreachable_hosts(), review.is_pinned), fleet.verdict)
+    message = plan_failure_message(fleet, review.fail_on, pin=pin)
     return f"{written_so_far()}. {message}" if written_modules(all_entries()) else message
 
 
@@ -120,15 +130,19 @@ def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> None:
 def _save(store: ReviewStore, review: UseReview) -> tuple[list[str], str]:
     saved: tuple[list[str], str] = [], ""
     for folder in dict.fromkeys(use.report_folder for use in store.parts if use.report_folder):
-        try:
-            if review.conflict:
-                remove_files(folder, store.names_in(folder))
-                saved = [f"No plan can describe this playbook, so none is saved: {review.conflict}"], ""
-            else:
-                saved = save_review(review, folder, store.names_in(folder))
-        except OSError as error:
-            Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
+        saved = _save_as(review, folder, store.names_in(folder))
     return saved
+
+
+def _save_as(review: UseReview, folder: str, names: Sequence[str]) -> tuple[list[str], str]:
+    try:
+        if not review.conflict:
+            return save_review(review, folder, names) if folder else ([], "")
+        remove_files(folder, names)
+    except OSError as error:
+        Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
+        return [], ""
+    return [f"No plan can describe this playbook, so none is saved: {review.conflict}"], ""
 
 
 def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool = False) -> None:
@@ -142,26 +156,27 @@ def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool 
     with ReviewStore.locked() as store:
         unreached = [host for use in store.parts[-1:] for host in use.later_hosts]
         for use in store.uses:
-            if use.waiting and not (play and use.name.startswith(play)):
+            # The result says what has become of the hosts of a real run.
+            if use.waiting and use.is_check and not (play and play in use.name):
                 add_failed_hosts(use, use.hosts)
-                unreached += [host for host in use.hosts if host not in use.waiting]
+                missing = [host for host in use.hosts if host not in use.waiting]
+                unreached += missing
                 if is_cut_short and use.is_part:
                     store.is_summary_due = True
                 else:
-                    end_use(store, use, waits=True)
+                    end_use(store, use, waits=True, unreached=missing if is_cut_short else ())
         if store.is_summary_due and not waits:
             _show_command(store, unreached if is_cut_short else ())
 
 
 def _last_statistics() -> dict[str, Any]:
-    """Return the plan of a review, or the result of a write. A check that is pinned keeps the plan that it has got."""
-    if not context.CLIARGS.get("check"):
-        return result_statistics(RUN)
-    if PINNED_CHECK.all():
-        return {}
-    if passes_on_statistics():
+    """Return the plan of a review, and the result of a write. A check that is pinned keeps the plan that it has got."""
+    is_check = bool(context.CLIARGS.get("check"))
+    has_own_plan = any(use.own_name for use in ReviewStore.read().uses)
+    makes_plan = has_own_plan or (is_check and not PINNED_CHECK.all())
+    if has_own_plan or (makes_plan and passes_on_statistics()):
         finish_earlier_uses(is_cut_short=bool(RUN.failed_hosts()))
-    return review_statistics()
+    return {**(review_statistics() if makes_plan else {}), **({} if is_check else result_statistics(RUN))}
 
 
 add_last_statistics(_last_statistics)

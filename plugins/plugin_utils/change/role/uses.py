@@ -11,7 +11,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from ....module_utils.expectations.results import EntryProblem
+from ....module_utils.finding import NOT_COMPARED
 from ...common.report.groups import ModuleResult
+from ...common.report.results import CHANGES
 from ...common.selection.same_machines import Machine, same_machine_warnings
 from ..judge.evidence import JointResult
 from ..pin.pins import joined_pins
@@ -20,6 +22,7 @@ from ..records.store import ReviewedUse, VerdictNotes
 from ..report.entries import OF_MISSING_EFFECTS
 from ..report.fleet import Fleet, judge_fleet
 from ..report.refusal import unused_warnings
+from ..report.window import describe_window
 
 _NOT_REACHED = "the run has stopped before its last role, see above"
 
@@ -41,11 +44,20 @@ class UseReview(NamedTuple):
     clusters: set[str]
     #: Why it cannot be joined with the uses before it; empty if there are none.
     conflict: str
+    #: See ``ReviewedUse``.
+    needs_all_hosts: bool = False
+    fail_on: Sequence[str] = ()
+    #: The result of ``describe_window``.
+    window: Mapping[str, list[str]] = {}
 
     @property
     def is_refused(self) -> bool:
         """Whether all hosts must stop. One host's change can depend on another's."""
-        return bool(self.fleet.verdict.refused or self.fleet.wrong_cluster or (self.fleet.failed and self.is_pinned))
+        fleet = self.fleet
+        is_unwanted = (CHANGES in self.fail_on and fleet.changed_hosts) or (
+            NOT_COMPARED in self.fail_on and fleet.not_compared)
+        return bool(fleet.verdict.refused or fleet.wrong_cluster or (fleet.failed and self.needs_all_hosts)
+                    or is_unwanted)
 
     def counted(self) -> dict[str, Counter[str]]:
         """Return what each of the statistics counts."""
@@ -99,13 +111,16 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
     plays = [batches for use, _records in uses for batches in use.serial_batches]
     fleet.warnings.update(_separated_moves(fleet, plays))
     fleet.same_machines = same_machine_warnings(machines, [record.host for record in changes])
-    return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict)
+    window = describe_window(uses[-1].use.selection, {record.host: record.protections for record in changes
+                                                      if record.protections})
+    return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict,
+                     any(use.needs_all_hosts for use, _records in uses), uses[-1].use.fail_on, window)
 
 
 def _separated_moves(fleet: Fleet, plays: Sequence[Mapping[str, int]]) -> dict[str, list[str]]:
     """Return the hosts by warning, for each floating IP whose old and new host are in different batches of a play."""
     return {f"the floating IP {address} moves between hosts that serial puts into different batches, so it can be down "
-            "between them. Remove serial: with node_probe_expectations, the role writes them in one batch": list(hosts)
+            "between them. Remove serial: the role then writes them in one batch": list(hosts)
             for address, hosts in VerdictNotes.of(fleet.verdict).moves.items()
             if any(len({batches[host] for host in hosts if host in batches}) > 1 for batches in plays)}
 
@@ -139,6 +154,7 @@ def joined_record(host: str, records: Sequence[HostChanges]) -> HostChanges:
                              shown=later.shown or joined.shown, sent={**joined.sent, **later.sent},
                              pins=joined_pins(joined.pins, later.pins),
                              cluster=later.cluster if later.pins else joined.cluster,
+                             protections=later.protections or joined.protections,
                              system=list(dict.fromkeys([*joined.system, *later.system])),
                              warnings=list(dict.fromkeys([*joined.warnings, *later.warnings])))
     return joined

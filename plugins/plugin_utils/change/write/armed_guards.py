@@ -13,7 +13,7 @@ import getpass
 import os
 import platform
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from ...common.node.running_guards import RUNNING_GUARDS
@@ -28,16 +28,18 @@ from .saved.content import SavedGuard
 from .undo_advice import undo_commands
 
 
-def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
-                 run_module: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-    """Return the result of the module ``commit_guard``, and enter whether the host has an armed guard afterwards."""
+def enter_guard_step(host: str, arguments: Mapping[str, Any]) -> None:
+    """Enter that ``commit_guard`` is about to run. The node may arm a guard although its answer never arrives."""
+    if arguments.get("state") == "armed":
+        enter(GuardArmed(str(arguments.get("run_id") or ""), "", arguments["controller"],
+                         remote_state_dir(arguments).path), host)
+
+
+def enter_guard_result(host: str, arguments: Mapping[str, Any], result: Mapping[str, Any],
+                       check_mode: bool = False) -> None:
+    """Enter whether the host has an armed guard after ``commit_guard``."""
     state, run_id = arguments.get("state"), str(arguments.get("run_id") or "")
-    is_arming = state == "armed" and not check_mode
-    if is_arming:
-        # The node may arm the guard although its answer never arrives.
-        enter(GuardArmed(run_id, "", arguments["controller"], remote_state_dir(arguments).path), host)
-    result = run_module()
-    if result.get("failed") and is_arming:
+    if result.get("failed") and state == "armed" and not check_mode:
         enter(ArmingFailed(run_id), host)
     guard = result.get("status", result).get("guard")
     if guard and state in ("armed", "gathered"):
@@ -45,7 +47,6 @@ def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
     elif not (result.get("failed") or check_mode):
         enter(GuardEnded(run_id), host)
         RUNNING_GUARDS.discard(host)
-    return result
 
 
 def user_and_host() -> str:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Divides the hosts of a write into batches, for the role ``node`` and for apply. Nothing here reads a file.
+"""Divides the hosts of a write into batches. Nothing here reads a file.
 
 Twelve changing nodes with five forks and the default sizes are written as 1, 2, 5 and 4 nodes. The first one, the
 canary, is a node with rules, on which the edit can be tried. The old and the new node of a floating IP always

@@ -1,47 +1,65 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides whether apply may write on a node whose batch begins."""
+"""Judges one node again when its turn has come, because the node or the cluster has changed since the verdict."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any
+from ansible.errors import AnsibleActionFail
+from ansible.utils.display import Display
 
-from ....module_utils.reconcile.result import CUT_BRIDGES, LOCKOUTS
+from ....module_utils.messages import printable
 from ...common.report.values import first_of
-from ..judge.verdict import Verdict, judge
+from ..judge.verdict import Ruling, Verdict, judge
 from ..look.modules import NodeModules
-from ..look.node_plan import NodePlan, check_node, refused_task
-from ..pin.window import Window
+from ..look.node_plan import HostRefusedError, compare_input, node_plan, refuse_obstacles, step_errors
+from ..look.system_changes import note_system_changes
 from ..records.host_changes import HostChanges
-from ..records.store import OF_APPLY, ReviewStore, VerdictNotes, read_record, read_records
+from ..records.store import ReviewStore, VerdictNotes, read_record, read_records, save_record
 from ..report.refusal import harm_texts, refusal, with_advice
 
 
-def check_and_approve(modules: NodeModules, window: Window) -> tuple[NodePlan, dict[str, Any] | None]:
-    """Like :func:`check_node`, for a node whose batch begins. Judge it alone, and approve it unless it is refused."""
-    plan, failure = check_node(modules, window)
-    locks_out = any(result.get(LOCKOUTS) for result in plan.results.values())
-    has_effects = plan.changes_rules or any(CUT_BRIDGES in result for result in plan.results.values())
-    if not failure and has_effects and (modules.needs_verdict or window.compares_losses or locks_out):
-        record = plan.record(modules.host, modules.gate, window.shown_losses(modules.host))
-        verdict = judge_alone(record, modules.variables.get("ansible_play_hosts_all"))
+def judged_changes(modules: NodeModules) -> HostChanges:
+    """Return the changes of a host that its last verdict has approved."""
+    return read_record(modules.record.review, modules.host) or HostChanges(modules.host)
+
+
+def judge_again(modules: NodeModules) -> HostChanges:
+    """Look at the node, and return its changes. Raises ``HostRefusedError`` and ``AnsibleError``."""
+    compare_input(modules.settings)
+    modules.look(is_check=modules.settings.is_removal)
+    if errors := step_errors(modules):
+        raise AnsibleActionFail(errors)
+    refuse_obstacles(modules)
+    note_system_changes(modules)
+    earlier, changes = judged_changes(modules), node_plan(modules).changes(modules)
+    modules.record.results, modules.record.outlook = {}, None
+    modules.record.save()
+    if changes.modules:
+        verdict = _judge_alone(changes, earlier, modules.record.review)
+        if verdict.refused:
+            raise HostRefusedError(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
         with ReviewStore.locked() as store:
             store.note_verdict(VerdictNotes.of(verdict))
-        if verdict.refused:
-            failure = refused_task(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))
-    if not failure:
-        modules.record.approved = modules.record.judged
-    return plan, failure
+        _warn_about_new_harms(modules.host, verdict, _judge_alone(earlier, earlier, modules.record.review))
+    save_record(modules.record.review, changes)
+    return changes
 
 
-def judge_alone(record: HostChanges, hosts: Iterable[str]) -> Verdict:
-    """Return the verdict about one of the hosts. Its paths are joined with the others' again if they have changed."""
-    host, evidence, taken_over = record.host, record.evidence(), ReviewStore.read().taken_over
-    judged = read_record(OF_APPLY, host) or HostChanges(host)
-    if evidence.paths == judged.joint.paths:
+def _judge_alone(changes: HostChanges, earlier: HostChanges, review: str) -> Verdict:
+    """Return the verdict about one host. Its paths are joined with the others' again if they have changed."""
+    host, evidence, store = changes.host, changes.evidence(), ReviewStore.read()
+    taken_over, use = store.verdict_notes.taken_over, store.use(review)
+    if evidence.paths == earlier.joint.paths:
         return judge({host: evidence._replace(paths=None)}, taken_over=taken_over)
-    others = {name: other.joint.paths for name, other in read_records(OF_APPLY, hosts).items() if other.joint.paths}
-    others.pop(host, None)
+    others = {name: other.joint.paths for name, other in read_records(review, use.hosts if use else ()).items()
+              if other.joint.paths and name != host}
     return judge({host: evidence}, taken_over=taken_over, other_paths=others)
+
+
+def _warn_about_new_harms(host: str, verdict: Verdict, earlier: Verdict) -> None:
+    """Name what the summary has not shown, and what no variable refuses."""
+    shown = set(harm_texts(earlier.harms))
+    reported = [harm for harm in verdict.harms if harm.ruling == Ruling.REPORTED]
+    if texts := first_of((text for text in harm_texts(reported) if text not in shown), "; "):
+        Display().warning(printable(f"{host}: its changes differ from those in the summary. They now include: {texts}"))

@@ -24,7 +24,6 @@ from ..look.modules import NodeModules
 from ..pin.module_changes import change_keys
 from ..records.host_changes import HostChanges
 from .armed_guards import note_guard
-from .runs import attempts_directory
 
 _FILE = "rolled-back.json"
 _KEPT = 20
@@ -116,9 +115,8 @@ def rollback_warnings(folder: str, marks: Collection[str]) -> list[str]:
 
 def with_earlier_runs(modules: NodeModules, record: HostChanges) -> HostChanges:
     """Return the record of a host with its warnings about earlier runs."""
-    marks = marks_of(record.modules)
-    folder = attempts_directory(modules.variables, may_create_default=False) if marks else ""
-    return record._replace(warnings=[*_guard_warnings(modules.record.other_guard), *rollback_warnings(folder, marks)])
+    return record._replace(warnings=[*_guard_warnings(modules.record.other_guard),
+                                     *rollback_warnings(modules.record.folder, marks_of(record.modules))])
 
 
 def _guard_warnings(other: Mapping[str, Any]) -> Iterator[str]:

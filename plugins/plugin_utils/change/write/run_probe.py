@@ -18,33 +18,32 @@ from ....module_utils.messages import one_line
 from ...common.report.results import error_of
 from ...common.runtime.private_names import remove_sent_files, task_of
 from ...common.runtime.python import run_on_node
-from ...common.variables.settings import Variables
 from ..pin.probes import KINDS, ProbeCall, call_of
 
 _PROXY_SCRIPT = 'printf "%s\\n" "${{{0}_proxy-${1}_PROXY}}" "${{no_proxy-$NO_PROXY}}"'
 
 
-def run_probe(action: Any, variables: Variables, probe: Mapping[str, Any], kind: str) -> dict[str, Any]:
+def run_probe(action: Any, task_vars: Mapping[str, Any], probe: Mapping[str, Any], kind: str) -> dict[str, Any]:
     """Return the result of the last attempt. A lost connection is a failure, so that the node is rolled back."""
     try:
-        result = _repeat(action, variables, call_of(probe, kind))
+        result = _repeat(action, task_vars, call_of(probe, kind))
         if result["failed"]:
-            proxy = _proxy_note(action, variables, str(probe["url"])) if kind == "url" else ""
+            proxy = _proxy_note(action, task_vars, str(probe["url"])) if kind == "url" else ""
             result["msg"] = f"Run probe ({KINDS[kind]}): {probe['name']}: {_error(result)}{proxy}"
     except AnsibleConnectionFailure:
-        target = task_of(action).delegate_to or variables.raw["inventory_hostname"]
+        target = task_of(action).delegate_to or task_vars["inventory_hostname"]
         return {"failed": True, "msg": f"probe {probe['name']}: {target} is unreachable"}
     # Ansible would print the module's exception instead of the message.
     return {**{key: value for key, value in result.items() if key not in ("ansible_facts", "exception")},
             "changed": False}
 
 
-def _repeat(action: Any, variables: Variables, call: ProbeCall) -> dict[str, Any]:
+def _repeat(action: Any, task_vars: Mapping[str, Any], call: ProbeCall) -> dict[str, Any]:
     for attempt in range(call.attempts):
         if attempt:
             time.sleep(call.delay)
         try:
-            result = run_on_node(action, call.module, call.arguments, variables.raw)
+            result = run_on_node(action, call.module, call.arguments, task_vars)
         finally:
             remove_sent_files(action)
         # The module command reports a failure only by its return code.
@@ -62,7 +61,7 @@ def _error(result: Mapping[str, Any]) -> str:
     return ": ".join([f"non-zero return code {result['rc']}", *map(one_line, lines[-1:])])
 
 
-def _proxy_note(action: Any, variables: Variables, url: str) -> str:
+def _proxy_note(action: Any, task_vars: Mapping[str, Any], url: str) -> str:
     """Return a sentence about the proxy that a request has used, without its login; empty if it has used none."""
     with suppress(ValueError):
         scheme, host = urlsplit(url)[:2]
@@ -70,7 +69,7 @@ def _proxy_note(action: Any, variables: Variables, url: str) -> str:
             # Only a module has the environment of the request.
             command = {"argv": ["sh", "-c", _PROXY_SCRIPT.format(scheme, scheme.upper())],
                        "expand_argument_vars": False}
-            result = _repeat(action, variables, ProbeCall("ansible.builtin.command", command, 1, 0))
+            result = _repeat(action, task_vars, ProbeCall("ansible.builtin.command", command, 1, 0))
             proxy, _newline, exceptions = str(result.get("stdout", "")).partition("\n")
             if proxy and not proxy_bypass_environment(host.rpartition("@")[2], {"no": exceptions}):
                 return (f". The request went to the proxy {one_line(proxy.rpartition('@')[2])} from {scheme}_proxy. "

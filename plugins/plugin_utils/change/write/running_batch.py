@@ -11,14 +11,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
 from ...common.report.host_ranges import compact_hosts
 from ...common.runtime.running_playbook import running_play_id
-from ...common.variables.settings import Variables
 from ..journal.entries import current_entries, enter
 from ..journal.permission import JournalBatch
 from ..journal.records import BatchBegun, JournalRecord
@@ -101,12 +100,6 @@ def needs_canary() -> str:
     return f"{reason}, so it has shown nothing. The next node is a canary again"
 
 
-def forks_of(variables: Variables, task: Any) -> int:
-    """Return how many hosts Ansible serves at once. The keyword ``throttle`` of a play or role lowers that."""
-    forks, throttle = int(variables.get("ansible_forks") or 1), int(task.throttle or 0)
-    return min(forks, throttle) if throttle > 0 else forks
-
-
 def batches_of(hosts: Sequence[str], records: Mapping[str, HostChanges], moves: Iterable[Sequence[str]],
                limits: BatchLimits, written: int = 0) -> list[list[str]]:
     """Return the result of ``plan_batches``, and warn if it cannot keep a size that the user has set."""
@@ -117,16 +110,15 @@ def batches_of(hosts: Sequence[str], records: Mapping[str, HostChanges], moves: 
     return batches
 
 
-def limits_of(window: Window, variables: Variables, task: Any) -> BatchLimits:
-    """Return the limits for the play of a task."""
-    return BatchLimits(window.batches, SERIAL in window.settings.given, forks_of(variables, task),
-                       len(variables.raw["ansible_play_hosts_all"]))
+def limits_of(settings: WindowSettings) -> BatchLimits:
+    """Return the limits for the play of a host."""
+    return BatchLimits(settings.values.get(SERIAL) or [], SERIAL in settings.given, settings.play.forks,
+                       settings.play.hosts)
 
 
-def with_batch_warning(record: HostChanges, settings: WindowSettings, variables: Variables) -> HostChanges:
+def with_batch_warning(record: HostChanges, settings: WindowSettings) -> HostChanges:
     """Return the record of a host, with a warning if its write would have no canary."""
-    limits = BatchLimits(settings.values.get(SERIAL) or [], SERIAL in settings.given, 1,
-                         len(variables.raw["ansible_play_hosts_all"]))
+    limits = limits_of(settings)
     if not (all_at_once(limits) and any(module.changed for module in record.modules)):
         return record
     return record._replace(warnings=[*record.warnings, f"{SERIAL} is {json.dumps(limits.sizes)}, so all nodes are "

@@ -13,10 +13,10 @@ import json
 import os
 import secrets
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import datetime, timezone
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
@@ -102,23 +102,15 @@ def runs_of_role() -> dict[str, list[str]]:
     return hosts_by_run
 
 
-def noting_failure(variables: Variables, run_task: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-    """Return the result of a role's task. If it fails or has a refusal in a real run, note a failed attempt."""
-    result: dict[str, Any] = {"failed": True}
-    try:
-        result = run_task()
-        return result
-    finally:
-        if (result.get("failed") or result.get("refusal")) and not variables.raw.get("ansible_check_mode"):
-            # A rollback must undo the batches that a guarded run has confirmed, so the attempt begins with that run.
-            began = max(map(time_in, runs_of_role()), default=time.time())
-            note_attempt(attempts_directory(variables, may_create_default=False),
-                         [str(variables.raw["inventory_hostname"])], FailedAttempt("role", began))
+def note_failure(folder: str, host: str, started_by: str) -> None:
+    """Note that a real run has failed or was refused on a host."""
+    # A rollback must undo the batches that a guarded run has confirmed, so the attempt begins with that run.
+    began = max(map(time_in, runs_of_role()), default=time.time())
+    note_attempt(folder, [host], FailedAttempt(started_by, began))
 
 
-def end_failed_attempt(variables: Variables) -> None:
-    """Remove the note about an earlier run of a role, because this one has written all modules of a host."""
-    host, folder = str(variables.raw["inventory_hostname"]), attempts_directory(variables, may_create_default=False)
+def end_failed_attempt(folder: str, host: str) -> None:
+    """Remove the note about an earlier run of a role, because this one has brought a host to its desired state."""
     # A rollback reports a file that cannot be read.
     with suppress(OSError, StateError):
         if folder and (attempt := failed_attempts(folder).get(host)) and attempt.started_by == "role":

@@ -8,12 +8,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.messages import printable
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
 from ...common.runtime.time_limit import TIMED_OUT
 from ..journal.entries import enter
 from ..journal.records import UndoCause, UndoEnded, UndoSent
+from ..look.host_steps import GUARD
 from ..look.modules import NodeModules
+from .node_write import NodeWrite
 from .running_batch import running_batch
 from .trials.steps import note_effect
 
@@ -44,18 +48,25 @@ def take_back(modules: NodeModules) -> dict[str, Any]:
     error = f"it shares a floating IP with {compact_hosts(partners)}, which is not confirmed"
     enter(UndoSent(error, UndoCause.PARTNER), modules.host)
     return _roll_back(modules, {"run_id": batch.begun.run_id, "undo_confirmed": True,
-                                "takeover": modules.variables.is_on("node_takeover")})
+                                "takeover": modules.settings.takeover})
 
 
 def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, Any]:
     """Run ``commit_guard`` unless there are no arguments. Return the part of its result that the task shows."""
-    modules.record.written = {}
-    modules.record.save()
-    result = modules.guard({"state": "rolled_back", **arguments}) if arguments else {}
+    write = roll_back_run(modules, arguments) if arguments else NodeWrite(modules)
+    result = write.results.get(GUARD, write.failure)
     enter(UndoEnded(error_of(result), bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
                     result.get("not_restored") or (), bool(result.get("rules_left")), result.get("reason") or ""),
           modules.host)
-    return {key: value for key, value in result.items() if key in ("changed", "diff", "warnings")}
+    return {"changed": bool(result.get("changed")), "diff": result.get("diff", []),
+            "warnings": [printable(f"{modules.host}: {text}") for text in result.get(WARNINGS) or ()]}
+
+
+def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any]) -> NodeWrite:
+    """Return the execution of ``commit_guard`` with ``state: rolled_back`` and these arguments."""
+    write = NodeWrite(modules)
+    write.run({GUARD: modules.guard_options({"state": "rolled_back", **arguments})})
+    return write
 
 
 def _delay_of_batch(host: str) -> str:
@@ -71,5 +82,5 @@ def _error_of_task(failure: Mapping[str, Any]) -> str:
     result = next((item for item in result.get("results", ()) if item.get("failed")), result)
     message = str(result.get("msg") or "no message")
     # These messages are complete without the name of the task.
-    is_complete = failure["action"].startswith(("ansible.builtin.fail", "metal.nodenet._change_step", "nodenet_"))
+    is_complete = failure["action"].startswith(("ansible.builtin.fail", "metal.nodenet._change_step"))
     return message if is_complete else f"{failure['name']}: {message}"

@@ -12,8 +12,8 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.system_lines import short_text
 from ...common.report.values import first_of
 from ..journal.progress import HostProgress, HostTurn
-from ..journal.result import APPLY, CommandResult
-from .commands import Reach, UndoCommand, rollback_command, undo_commands_for, with_takeover
+from ..journal.result import CommandResult
+from .commands import Reach, UndoCommand, undo_commands_for, with_takeover
 
 #: The old node of a floating IP gets it back, so its new node must lose it.
 _MOVES = "floating_ip"
@@ -35,13 +35,9 @@ def all_undo_commands(result: CommandResult) -> list[UndoCommand]:
 def undo_advice(result: CommandResult, has_undone_batch: bool) -> Iterator[str]:
     """Yield the commands that undo a write that has ended. Each armed guard has its own lines."""
     for run_id, hosts in result.undoable().items():
-        # Rollback has the same hosts as apply.
-        is_whole = result.is_complete and result.begin.command == APPLY
-        commands = [rollback_command(run_id)] if is_whole else [
-            undo.command for undo in undo_commands(result, run_id, hosts)]
         purpose = "undo this run" if result.is_complete else (
             f"take {compact_hosts(hosts)} back{', too' if has_undone_batch else ''}")
-        yield from (f"To {purpose}: {command}" for command in commands)
+        yield from (f"To {purpose}: {undo.command}" for undo in undo_commands(result, run_id, hosts))
     for name, host in result.hosts.items():
         for turn in host.turns[-1:]:
             if turn.is_uncertain and turn.run_id not in host.guards and not _has_rules_left(turn):

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Lets the playbooks read the cluster from ``node_cluster``, the variable of the role ``node``."""
+"""Decides whether ``node_cluster`` is the one source of all hosts."""
 
 from __future__ import annotations
 
@@ -10,33 +10,40 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleError
+from ansible.module_utils.common.validation import check_type_list
 from ansible.utils.display import Display
 
+from ....module_utils.cluster.file import ClusterFileError
 from ..files import sha256_in_name
 from ..variables.host_variables import variables_by_host
 from ..variables.settings import Variables, cluster_paths
+from .sources import find_on_controller
 
 _OTHER_SOURCES = ("nodenet_cluster_file", "nodenet_cluster_objects", "nodenet_cluster_api")
 
 
-def shared_files(variables: Variables) -> list[str]:
+def shared_files(action: Any, variables: Variables) -> list[str]:
     """Return the files in ``node_cluster`` if they exist, and all hosts of the play have the same; otherwise none."""
     paths = _files(variables)
-    if not paths or not all(map(os.path.exists, paths)):
+    if not paths or any(_files(of_host) != paths for _host, of_host in variables_by_host(variables)):
         return []
-    return paths if all(_files(of_host) == paths for _host, of_host in variables_by_host(variables)) else []
+    try:
+        return list(find_on_controller(action, "cluster", cluster_paths(variables.get("node_cluster"), variables)))
+    except ClusterFileError:
+        # Each host reports this.
+        return []
 
 
 def warn_if_replaced(variables: Variables, source: Mapping[str, Any]) -> None:
-    """Warn if the inventory gives the role ``node`` another cluster than ``source``, which the playbook reads."""
+    """Warn if ``node_cluster`` has another cluster than ``source``, which the run reads."""
     if not {"node_cluster", *_OTHER_SOURCES}.isdisjoint(variables.extra):
         return
     paths, files = _files(variables), source.get("file") or ()
     if not paths or sorted(paths) == sorted(files) or any(map(sha256_in_name, [*paths, *files])):
         return
     name = next((name for name in _OTHER_SOURCES if variables.raw.get(name) is not None), "the inventory plugin")
-    Display().warning(f"node_cluster: {', '.join(paths)} is ignored, because this playbook reads the cluster of "
-                      f"{name}. So the role node can write other rules than this playbook expects")
+    Display().warning(f"node_cluster: {', '.join(paths)} is ignored, because this run reads the cluster of "
+                      f"{name}. Remove one of the two")
 
 
 def _files(variables: Variables) -> list[str]:
@@ -47,4 +54,4 @@ def _files(variables: Variables) -> list[str]:
         paths = cluster_paths(variables.get("node_cluster"), variables)
     except (AnsibleError, ValueError):
         return []
-    return list(map(os.path.realpath, paths)) if isinstance(paths, list) else []
+    return list(map(os.path.realpath, check_type_list(paths))) if paths and isinstance(paths, (str, list)) else []

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Saves a snapshot of the cluster for a playbook."""
+"""Saves a snapshot of the cluster for a role or a playbook."""
 
 from __future__ import annotations
 
@@ -9,19 +9,22 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
+from ansible import context
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.utils.display import Display
 
 from ..runtime.inner_action import load_action
-from ..runtime.templating import as_text
+from ..runtime.private_names import task_of
 from ..variables.blank_variables import blanks_in_cluster
 from ..variables.entry_lists import parts_of
 from ..variables.host_variables import variables_by_host
+from ..variables.resolver import given_value
 from ..variables.settings import OF_NODE_CLUSTER, Variables, snapshot_options
+from .cluster_source import cluster_source
 from .node_cluster import shared_files
 
-#: The role ``node`` makes none of these checks. So for its variable, a playbook makes only those that the user sets.
-_AS_THE_ROLE = {"allow_empty": True, "max_service_loss_percent": 100, "overlaps": "warn"}
+#: For ``node_cluster``, only those checks are made that the user sets.
+_LENIENT = {"allow_empty": True, "max_service_loss_percent": 100, "overlaps": "warn"}
 _MAPPINGS = "calico_nat_floating_ip_mappings"
 
 
@@ -38,6 +41,8 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     options.variables.update(names or {})
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
     inner.preview, start = preview, time.time()
+    # The next snapshot is compared with that of a plan, too.
+    task_of(inner).check_mode = bool(context.CLIARGS.get("check"))
     inner.has_mappings = arguments.get("api") is not None and any(
         of_host.raw.get(name) for _host, of_host in variables_by_host(variables)
         for name in (_MAPPINGS, *parts_of(_MAPPINGS, of_host.raw)))
@@ -64,14 +69,13 @@ def _manages_services(variables: Variables) -> bool:
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],
                       preview: object = None) -> dict[str, Any]:
     """Return the snapshot of ``node_cluster``; an empty result if each host has its own input."""
-    paths = shared_files(variables)
+    paths = shared_files(action, variables)
     if not paths:
-        for name in ("nodenet_select", "nodenet_planned_input"):
-            if variables.raw.get(name):
-                Display().warning(f"{name} is ignored, because the hosts do not share one cluster. Set "
-                                  "nodenet_cluster_file, or the same node_cluster for all hosts")
+        if variables.raw.get("nodenet_select"):
+            Display().warning("nodenet_select is ignored, because the hosts do not share one cluster. Set "
+                              "nodenet_cluster_file, or the same node_cluster for all hosts")
         return {}
-    source = variables.with_values({"nodenet_cluster_file": as_text(paths)}).get("fleet_source")
-    snapshot = save_snapshot(action, variables, {**source, **_AS_THE_ROLE, **arguments}, {"file": "node_cluster"},
+    source = cluster_source({"file": paths, "select": given_value("nodenet_select", variables.read("nodenet_select"))})
+    snapshot = save_snapshot(action, variables, {**source, **_LENIENT, **arguments}, {"file": "node_cluster"},
                              preview)
     return snapshot if preview else {**snapshot, OF_NODE_CLUSTER: paths}

@@ -1,14 +1,13 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The arguments of ``_prepare_node`` and ``_persist_rules``, for their tasks and for the look of the role ``node``.
+"""The arguments of ``_prepare_node`` and ``_persist_rules``, from the variables of the roles.
 
 The functions raise ``AnsibleActionFail``, which names the variable.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
@@ -23,12 +22,12 @@ from .route_localnet import needs_route_localnet
 _OF_PERSISTENCE = ("units", "unit_dir", "heal", "heal_interval", "timeout", "python")
 
 
-def prepare_arguments(given: Mapping[str, Any], variables: Variables, of_role: bool) -> dict[str, Any]:
-    """Return the arguments of ``_prepare_node``. ``of_role``: the variables of the role give all but the stage."""
-    spec = PrepareOptions.argument_spec()
-    if of_role:
-        given = {**given, **{option: variables.read(f"prerequisites_{option}") for option in spec
-                             if option not in ("state", "stage")}}
+def prepare_arguments(variables: Variables, stage: str) -> dict[str, Any]:
+    """Return the arguments of ``_prepare_node``. Raises ``ValueError``, too."""
+    spec, given = PrepareOptions.argument_spec(), {"stage": stage, **_from_modules(variables)}
+    for option in spec.keys() - {"state", "stage"}:
+        if (value := variables.read(f"prerequisites_{option}")) is not None:
+            given[option] = value
     arguments = checked_arguments(given, spec, "prerequisites_")
     try:
         if arguments["route_localnet"] == "auto" and not needs_route_localnet(
@@ -39,22 +38,36 @@ def prepare_arguments(given: Mapping[str, Any], variables: Variables, of_role: b
     return arguments
 
 
-def persist_arguments(given: Mapping[str, Any], variables: Variables, of_node: bool) -> dict[str, Any]:
-    """Return the arguments of ``_persist_rules``. ``of_node``: the variables of the role ``node`` give them."""
-    try:
-        if of_node:
-            state = variables.read("persistence_state") if variables.is_on("node_persistence") else "forgotten"
-            given = {**given, **{option: variables.read(f"persistence_{option}") for option in _OF_PERSISTENCE},
-                     "state": state, "state_dir": variables.read("node_state_dir")}
-        arguments = checked_arguments(given, PersistOptions.argument_spec(), "persistence_")
-        if of_node:
-            arguments["modules"] = unstored_modules(variables)
-            arguments["leave_to_owner"] = not variables.is_on("node_kube_nat", True)
-    except ValueError as error:
-        raise AnsibleActionFail(str(error)) from None
-    # The role node passes node_state_dir. As for its modules, only an extra variable has precedence over that.
-    if "persistence_state_dir" in variables.extra and arguments["state"] in ("present", "absent"):
-        arguments["state_dir"] = variables.get("persistence_state_dir")
+def _from_modules(variables: Variables) -> dict[str, Any]:
+    """Return the options of ``_prepare_node`` that follow from those of the modules."""
+    has_services, has_calico = variables.is_on("node_kube_nat", True), variables.is_on("node_calico_nat")
+    mode, dataplanes = variables.read("kube_nat_mode"), []
+    if has_services or not has_calico:
+        dataplanes.append(mode)
+    if has_calico:
+        dataplanes.append(variables.read("calico_nat_dataplane"))
+    serves_localhost = has_services and mode != "nftables" and variables.is_on("kube_nat_localhost_nodeports", True)
+    return {"layout": variables.read("kube_nat_layout"), "localhost_nodeports": serves_localhost,
+            "nodeport_addresses": variables.read("kube_nat_nodeport_addresses"),
+            "iptables": any(name != "nftables" for name in dataplanes), "nftables": "nftables" in dataplanes}
+
+
+def file_removal_arguments(variables: Variables) -> dict[str, Any]:
+    """Return the arguments with which ``_prepare_node`` removes its two files."""
+    given = {option: variables.read(f"prerequisites_{option}") for option in ("sysctl_file", "modules_file")}
+    return checked_arguments({**given, "state": "absent"}, PrepareOptions.argument_spec(), "prerequisites_")
+
+
+def persist_arguments(variables: Variables, state: str = "") -> dict[str, Any]:
+    """Return the arguments of ``_persist_rules``. ``state`` replaces that of the variables. Raises ``ValueError``."""
+    given = {option: variables.read(f"persistence_{option}") for option in _OF_PERSISTENCE}
+    given.update(state=state, state_dir=variables.read("node_state_dir"))
+    if not state:
+        given.update(state=variables.read("persistence_state") if variables.is_on("node_persistence") else "forgotten",
+                     leave_to_owner=not variables.is_on("node_kube_nat", True))
+    arguments = checked_arguments(given, PersistOptions.argument_spec(), "persistence_")
+    if arguments["state"] == "forgotten":
+        arguments["modules"] = unstored_modules(variables)
     if arguments["state"] == "present":
         arguments.update(agent_arguments())
     return arguments

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import ansible.constants as C
@@ -26,10 +25,8 @@ from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
 from ..cluster.sources import find_on_controller
-from ..report.repeats import alike_on_all_nodes
 from ..runtime.private_names import task_of
 from ..runtime.transfer import ensure_on_node, remote_state_dir
-from ..variables.evaluated_once import evaluated_once
 from ..variables.option_variables import rewrite_messages
 from ..variables.settings import Options, Variables
 from .mapped_pods import MappedPods
@@ -44,12 +41,10 @@ class RuleRequest(NamedTuple):
     #: What the node gets.
     arguments: dict[str, Any]
     source: ReducedFile | None
-    #: Whether a role or playbook of the collection runs the module.
-    is_of_collection: bool = False
 
     def explained(self, result: dict[str, Any]) -> dict[str, Any]:
         """Return a result with its warnings, and with the names that the user knows."""
-        options, arguments, source, is_of_collection = self
+        options, arguments, source = self
         if source and result.get("traffic"):
             name_endpoints(result["traffic"], source.pod_names)
         if source and LAST_STAMP in result:
@@ -62,8 +57,6 @@ class RuleRequest(NamedTuple):
             warnings += MappedPods(arguments, source.path).warnings()
         if warnings:
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
-        if is_of_collection:
-            result = alike_on_all_nodes(result)
         if source:
             # Messages name the user's files, not the copy on the node.
             given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
@@ -78,50 +71,53 @@ def _add_older_objects(result: dict[str, Any], source: ReducedFile) -> None:
         result[WARNINGS] = [*(result.get(WARNINGS) or ()), printable(older_warning(older))]
 
 
-def reduced_cluster(action: Any, variables: Mapping[str, Any], paths: Any) -> ReducedFile:
-    """Return the objects in the files of an option ``cluster``. Raises ``ClusterFileError``.
+class ModuleCluster(NamedTuple):
+    """The objects in the files of an option ``cluster``, and the Nodes among them that a host may be."""
 
-    All tasks of a role get the objects that its first task has read, also if somebody replaces the files.
-    """
-    return ReducedFile(*evaluated_once(variables, f"cluster {paths}", lambda: reduce_files(
-        find_on_controller(action, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)))
+    file: ReducedFile
+    node_candidates: list[str]
+
+
+def module_cluster(action: Any, variables: Variables, options: Options) -> ModuleCluster | None:
+    """Return None if a module reads no file of the controller with these options. Raises ``AnsibleActionFail``."""
+    values = options.values
+    state, exclusive = values.get("state") or "present", values.get("exclusive")
+    removes_entries = state == "absent" and exclusive is not None and not boolean(exclusive, strict=False)
+    is_read = state in ("present", "rendered") or removes_entries
+    if not (is_read and values.get("cluster")) or boolean(values.get("remote_src"), strict=False):
+        return None
+    try:
+        file = reduce_files(find_on_controller(action, "cluster", values["cluster"]), C.DEFAULT_LOCAL_TMP, display.vv)
+        is_own_host = not task_of(action).delegate_to and not values.get("saves")
+        return ModuleCluster(file, node_candidates(file.path, values.get("node_name"), variables, is_own_host))
+    except ClusterFileError as error:
+        raise AnsibleActionFail(options.name_variables(str(error))) from None
 
 
 class RuleRequests:
     """The requests of one execution, which share the cluster files that were sent for it."""
 
-    def __init__(self, action: Any, variables: Mapping[str, Any]) -> None:
+    def __init__(self, action: Any) -> None:
         """``action``: the plugin of the task."""
-        self._action, self._variables = action, variables
+        self._action = action
         #: Where the node has each file, by its path in the node's cache.
         self._paths: dict[str, str] = {}
 
-    def request(self, options: Options) -> RuleRequest:
+    def request(self, options: Options, cluster: ModuleCluster | None) -> RuleRequest:
         """Send what a module needs. Raises ``AnsibleActionFail``."""
-        arguments, source = dict(options.values), None
+        arguments = dict(options.values)
+        if cluster is None:
+            return RuleRequest(options, arguments, None)
         try:
-            if arguments.get("cluster") and not boolean(arguments.get("remote_src"), strict=False):
-                source = self._send_cluster_file(arguments)
-            if source:
-                arguments.update(MappedPods(arguments, source.path).arguments())
-                is_own_host = not task_of(self._action).delegate_to and not arguments.get("saves")
-                variables = Variables.of_task(self._action, self._variables)
-                arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"), variables,
-                                                               is_own_host)
+            self._send_cluster_file(arguments, cluster.file)
+            arguments.update(MappedPods(arguments, cluster.file.path).arguments(),
+                             node_candidates=cluster.node_candidates)
         except ClusterFileError as error:
             raise AnsibleActionFail(options.name_variables(str(error))) from None
-        return RuleRequest(options, arguments, source, bool(self._variables.get("nodenet_role_options")))
+        return RuleRequest(options, arguments, cluster.file)
 
-    def _send_cluster_file(self, arguments: dict[str, Any]) -> ReducedFile | None:
-        """Replace ``cluster`` by a path on the node, and return the file that was sent.
-
-        Returns None if the module does not read the file in this state. Raises ``ClusterFileError``.
-        """
-        state, exclusive = arguments.get("state") or "present", arguments.get("exclusive")
-        removes_entries = state == "absent" and exclusive is not None and not boolean(exclusive, strict=False)
-        if state not in ("present", "rendered") and not removes_entries:
-            return None
-        source = reduced_cluster(self._action, self._variables, arguments["cluster"])
+    def _send_cluster_file(self, arguments: dict[str, Any], source: ReducedFile) -> None:
+        """Replace ``cluster`` by a path on the node. Raises ``ClusterFileError``."""
         folder, file_name = remote_state_dir(arguments).file(CACHE), source.sha256 + CACHE_SUFFIX
         in_cache = f"{folder}/{file_name}"
         if in_cache not in self._paths:
@@ -130,4 +126,3 @@ class RuleRequests:
         arguments.update(cluster=[self._paths[in_cache]], remote_src=True, cluster_sha256=source.sha256)
         if task_of(self._action).action.rpartition(".")[2] in MODULE_ORDER and (stamp := noted_stamp(source.sha256)):
             arguments["cluster_versions"] = stamp
-        return source

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides when a batch of ``apply`` stops waiting for one node, so that the others are confirmed in time.
+"""Decides when a batch stops waiting for one node, so that the others are confirmed in time.
 
 Ansible starts a task only when all hosts have finished the one before. The guards of the finished hosts keep running.
 """

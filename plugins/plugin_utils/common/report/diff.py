@@ -14,9 +14,6 @@ from ....module_utils.messages import printable
 from ....module_utils.trace.compare.traffic import unfinished_of
 from .changes import format_options
 
-#: The key of a result whose effects on connections a later summary shows.
-IS_SUMMARISED = "_nodenet_is_summarised"
-
 
 def without_hidden_diff(result: dict[str, Any], task: Any) -> dict[str, Any]:
     """Return a result without its diff if the keyword ``diff`` of the task overrules ``--diff``.
@@ -29,12 +26,15 @@ def without_hidden_diff(result: dict[str, Any], task: Any) -> dict[str, Any]:
     return result
 
 
-def with_explained_diff(result: dict[str, Any]) -> dict[str, Any]:
-    """Return a result that shows above its diff which options change, and what changes for connections."""
+def with_explained_diff(result: dict[str, Any], is_summarised: bool = False) -> dict[str, Any]:
+    """Return a result that shows above its diff which options change, and what changes for connections.
+
+    ``is_summarised``: a summary has the effects on connections, which one module cannot know alone.
+    """
     lines = []
     if result.get("changed") and result.get("option_changes"):
         lines += ["Options that change:", *format_options(result["option_changes"])]
-    if result.get("diff") and result.get("traffic") and not result.get(IS_SUMMARISED):
+    if result.get("diff") and result.get("traffic") and not is_summarised:
         lines += ["What changes for connections:", *_traffic_lines(result["traffic"])]
     if not lines and result.get("changed") and result.get("diff") == []:
         lines = _other_changes(result)

@@ -19,7 +19,7 @@ _COMMANDS = {"steps": "steps", "outlook": "plan_commands", "preview": "plan_comm
 #: These only read a node, and leave nothing on it.
 _DIAGNOSES = ("node_audit", "connection_probe", "packet_trace", "nftables_readiness", "preview")
 #: With ``state: absent``, these remove the collection's files from a node.
-_REMOVERS = ("node_agent", "_persist_rules", "_prepare_node")
+_REMOVERS = ("node_agent", "persist_rules", "prepare_node")
 
 
 def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
@@ -44,6 +44,7 @@ def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
 def _kept_code(module: str, arguments: Mapping[str, Any], is_check: bool) -> str:
     if module in _DIAGNOSES:
         return LEAVE
-    if module in _REMOVERS and arguments.get("state") == "absent" and not arguments.get("only_units"):
+    steps: Any = arguments["steps"] if module == "steps" else [{"module": module, "options": arguments}]
+    if any(step["module"].lstrip("_") in _REMOVERS and step["options"].get("state") == "absent" for step in steps):
         return LEAVE if is_check else DELETE
     return KEEP

@@ -16,14 +16,19 @@ def run_action(outer: Any, name: str, arguments: Mapping[str, Any], task_vars: M
     return dict(load_action(outer, name, name, arguments).run(task_vars=task_vars))
 
 
-def load_action(outer: Any, plugin: str, module: str, arguments: Mapping[str, Any], templar: Any = None) -> Any:
+def load_action(outer: Any, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
     """Return an action plugin of the collection for a copy of the task, which names ``module``."""
+    return load_plugin(outer, f"metal.nodenet.{plugin}", f"metal.nodenet.{module}", arguments)
+
+
+def load_plugin(outer: Any, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
+    """The same for any action plugin and module, by their full names."""
     task = outer._task.copy()
-    task.action, task.args = f"metal.nodenet.{module}", dict(arguments)
+    task.action, task.args = module, dict(arguments)
     loaders = outer._shared_loader_obj
-    return loaders.action_loader.get(f"metal.nodenet.{plugin}", task=task, connection=outer._connection,
-                                     loader=outer._loader, play_context=outer._play_context,
-                                     templar=templar or outer._templar, shared_loader_obj=loaders)
+    return loaders.action_loader.get(plugin, task=task, connection=outer._connection, loader=outer._loader,
+                                     play_context=outer._play_context, templar=outer._templar,
+                                     shared_loader_obj=loaders)
 
 
 def module_defaults(task: Any, templar: Any, *names: str) -> dict[str, Any]:

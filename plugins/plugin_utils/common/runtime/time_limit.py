@@ -17,14 +17,14 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cached_property, partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
 from ..host_notes import HostNotes
-from ..node.running_guards import Patience
+from ..node.running_guards import RUNNING_GUARDS, Patience
 from ..variables.resolver import given_value
 from ..variables.settings import Variables
 from .hooks import missing_hook
@@ -37,6 +37,8 @@ _DEFAULT, _SERVICES_PER_SECOND = 240, 50
 _DEFAULT_FOR_PACKAGES = 1800
 PACKAGE_ACTION = "ansible.builtin.package"
 _METHODS = ("exec_command", "put_file", "fetch_file", "reset")
+#: The attribute of a connection that has the value of ``set_timeout``.
+_OWN_TIMEOUT = "nodenet_timeout"
 #: Seconds after which the progress names a node.
 _SLOW = 5
 #: SIGALRM belongs to the keyword ``timeout``, which tasks of the user may have.
@@ -52,19 +54,49 @@ class _Expired(BaseException):
     """Interrupts a connection plugin. The plugin ssh would retry after an ``Exception``."""
 
 
+class NodeTimeout(NamedTuple):
+    """The limit of one host, in seconds."""
+
+    #: The value of the user.
+    given: int | None
+    default: int
+
+    @classmethod
+    def of(cls, variables: Variables, services: int, has_guard: bool) -> NodeTimeout:
+        """Return the limit for a cluster of this size. Raises ``AnsibleActionFail`` if the variable is invalid."""
+        seconds = _DEFAULT + services // _SERVICES_PER_SECOND
+        # Whatever can end before the guard expires must have the time for it, and so must the rollback.
+        guard = str(variables.get("nodenet_commit_confirm_timeout")) if has_guard else ""
+        return cls(given_value(VARIABLE, variables.get(VARIABLE)),
+                   max(seconds, 2 * int(guard)) if guard.isdecimal() else seconds)
+
+    def seconds_for(self, action_name: str) -> int:
+        """Return the limit of a task's commands."""
+        return self.given or (_DEFAULT_FOR_PACKAGES if action_name == PACKAGE_ACTION else self.default)
+
+
 def limit_connection(action: Any, variables: Variables) -> None:
     """Make the connection of an action plugin raise ``AnsibleActionFail`` if its host does not answer in time."""
+    def read_timeout() -> NodeTimeout:
+        services = (variables.raw.get("fleet_snapshot") or {}).get("services") or 0
+        return getattr(action._connection, _OWN_TIMEOUT, None) or NodeTimeout.of(variables, int(services),
+                                                                                 bool(RUNNING_GUARDS.all()))
+
+    _limit(action, str(variables.raw["inventory_hostname"]), read_timeout)
+
+
+def set_timeout(action: Any, host: str, timeout: NodeTimeout) -> None:
+    """The same for a limit that is known. It also holds for the inner action plugins of the task."""
+    setattr(action._connection, _OWN_TIMEOUT, timeout)
+    _limit(action, host, lambda: timeout)
+
+
+def _limit(action: Any, host: str, read_timeout: Callable[[], NodeTimeout]) -> None:
     connection = action._connection
-    limit = _TimeLimit(action._task, connection, variables)
+    limit = _TimeLimit(action._task, connection, host, read_timeout)
     for name in _METHODS:
         # The method of the class, because the items of a loop share their connection.
         setattr(connection, name, partial(limit.call, partial(getattr(type(connection), name), connection)))
-
-
-def limit_guarded_role(action: Any, variables: Variables) -> None:
-    """Give a task of the role's guarded write the limit that a callback plugin gives those of apply."""
-    if variables.raw.get("fleet_applying") and "fleet_hosts" not in variables.raw:
-        limit_connection(action, variables)
 
 
 def require_limit(action: Any, variables: Variables) -> None:
@@ -84,35 +116,19 @@ def keeping_limit(connection: Any) -> Iterator[None]:
             setattr(connection, name, method)
 
 
-def seconds_for(action_name: str, variables: Variables) -> int:
-    """Return the limit of a task's commands. Raises ``AnsibleActionFail`` if the variable is invalid."""
-    if given := given_value(VARIABLE, variables.get(VARIABLE)):
-        return int(given)
-    if action_name == PACKAGE_ACTION:
-        return _DEFAULT_FOR_PACKAGES
-    services = (variables.raw.get("fleet_snapshot") or {}).get("services") or 0
-    seconds = _DEFAULT + int(services) // _SERVICES_PER_SECOND
-    # Whatever can end before the guard expires must have the time for it, and so must the rollback.
-    guard = str(variables.get("nodenet_commit_confirm_timeout"))
-    if variables.raw.get("fleet_applying") and guard.isdecimal():
-        return max(seconds, 2 * int(guard))
-    return seconds
-
-
 class _TimeLimit:
     """The limit of one task on one connection."""
 
-    def __init__(self, task: Any, connection: Any, variables: Variables) -> None:
-        self._task, self._connection, self._variables = task, connection, variables
-        self._host = str(variables.raw["inventory_hostname"])
+    def __init__(self, task: Any, connection: Any, host: str, read_timeout: Callable[[], NodeTimeout]) -> None:
+        self._task, self._connection, self._host, self._read_timeout = task, connection, host, read_timeout
         self._target = str(task.delegate_to or self._host)
         self._is_running = False
         #: Why the watchdog has ended the command.
         self._reason = ""
 
     @cached_property
-    def _seconds(self) -> int:
-        return seconds_for(self._task.action, self._variables)
+    def _timeout(self) -> NodeTimeout:
+        return self._read_timeout()
 
     def call(self, method: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         """Return the result of a method of the connection."""
@@ -124,7 +140,7 @@ class _TimeLimit:
         message = TIMED_OUT.get(key)
         if not message:
             try:
-                with self._watched(self._seconds):
+                with self._watched(self._timeout.seconds_for(self._task.action)):
                     return method(*arguments, **options)
             except _Expired:
                 kill_commands(os.getpid())
@@ -141,7 +157,7 @@ class _TimeLimit:
     def _watched(self, seconds: int) -> Iterator[None]:
         ended = threading.Event()
         # A limit that the user has set is the only one.
-        patience = Patience() if self._variables.get(VARIABLE) is None else None
+        patience = Patience() if self._timeout.given is None else None
         watchdog = threading.Thread(target=self._watch, args=(seconds, patience, ended, threading.get_ident()),
                                     daemon=True)
         with ExitStack() as cleanup:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
@@ -13,7 +14,7 @@ from ....module_utils.state_dir import DEFAULT_PATH, StateDir
 from ....module_utils.stored.format import StateError
 
 
-def remote_state_dir(arguments: dict[str, Any]) -> StateDir:
+def remote_state_dir(arguments: Mapping[str, Any]) -> StateDir:
     """Return the state directory of a task's arguments. Raises ``AnsibleActionFail`` for an invalid path."""
     try:
         return StateDir(str(arguments.get("state_dir") or DEFAULT_PATH), remote=True)

@@ -19,6 +19,9 @@ import yaml
 from ..files import COLLECTION
 
 ALWAYS = "always"
+#: The parts of the role ``node``. Each is also a role, and a tag.
+PREREQUISITES, KUBE_NAT, CALICO_NAT, PERSISTENCE_ROLE = PARTS = (
+    "prerequisites", "kube_nat", "calico_nat", "persistence")
 _SECTIONS = ("pre_tasks", "tasks", "post_tasks", "block", "rescue", "always")
 _TEMPLATE = re.compile(r"{{.*?}}", re.DOTALL)
 
@@ -66,6 +69,11 @@ def _tasks(entries: Sequence[Mapping[str, Any]], inherited: frozenset[str], opti
         is_include = "include_" in keyword
         if children:
             yield from _tasks(children, tags, options, files)
+        elif request := entry.get("vars", {}).get("fleet_request"):
+            # The first task of the role node applies the tags of its steps.
+            yield TaggedTask(entry["name"], tags | {ALWAYS})
+            for part in [request["role"]] if "role" in request else PARTS:
+                yield TaggedTask(f"Run the steps of {part}", tags | {"nodenet", part})
         elif not keyword or (is_include and not options.selects(tags)):
             yield TaggedTask(entry.get("name", ""), tags)
         else:

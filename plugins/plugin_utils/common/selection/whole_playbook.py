@@ -21,10 +21,8 @@ from ansible.template import Templar
 
 from ..runtime.hooks import missing_hook
 from ..runtime.running_playbook import PLAYBOOKS, RunningPlaybook, file_of, is_ours
-from .tags import ALWAYS, TaggedTask, TagOptions, reached_tasks
+from .tags import ALWAYS, TagOptions, reached_tasks
 
-#: Action plugins of these playbooks do the work of roles. To ignore --skip-tags would do what the user has excluded.
-_ROLES_IN_ACTIONS = {PLAYBOOKS / name: ("kube_nat", "calico_nat") for name in ("apply.yml", "plan.yml")}
 _NO_TAGS = TagOptions(frozenset({"all"}), frozenset())
 
 
@@ -50,8 +48,7 @@ def _tags_problem(plays: Sequence[Any], options: TagOptions) -> str:
     left_out, runs_something = [], False
     for path, tags in dict.fromkeys((file_of(play), _tags(play)) for play in plays if is_ours(file_of(play))):
         tasks = list(reached_tasks(path, tags, options))
-        parts = [TaggedTask(f"Manage the rules of {role}", tags | {role}) for role in _ROLES_IN_ACTIONS.get(path, ())]
-        skipped = [task for task in [*tasks, *parts] if not options.selects(task.tags)]
+        skipped = [task for task in tasks if not options.selects(task.tags)]
         if not skipped:
             runs_something = True
         elif any(_asks_for(options, task.tags, tags) for task in tasks):

@@ -36,11 +36,7 @@ def refuse_near_misses_of_play(variables: Variables, only: Collection[str] | Non
 
 
 def _problems(variables: Variables, only: Collection[str] | None) -> Iterator[str]:
-    near_misses = dict(misspelled(variables.raw))
-    # apply sets this name for each probe, but not yet.
-    if "nodenet_probe" in variables.raw:
-        near_misses["nodenet_probe"] = "nodenet_probes"
-    for name, meant in without_used(near_misses, variables.raw).items():
+    for name, meant in without_used(dict(misspelled(variables.raw)), variables.raw).items():
         if only is not None and meant not in only:
             continue
         if only is not None or meant.partition(SEPARATOR)[0] in PROTECTING:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from .host_variables import variables_by_host
 from .resolver import resolve
 from .settings import Variables
 
@@ -37,14 +36,6 @@ def manifest_sources(variables: Variables) -> ManifestSources:
 def preview_variable(variables: Variables) -> str:
     """Return the name of a variable that asks for a preview; empty if none does."""
     return next((name for name in (APPLIED, DELETED, BASE, NAMESPACE) if resolve(variables, name)), "")
-
-
-def refuse_preview(variables: Variables) -> None:
-    """Raise ``ValueError`` if a host of a playbook that changes nodes has such a variable."""
-    for of_host in (variables, *(of_host for _host, of_host in variables_by_host(variables))):
-        if name := preview_variable(of_host):
-            raise ValueError(f"{name} is set, but apply writes the rules for the objects that the cluster has. Apply "
-                             "the manifests with kubectl, and remove this variable. No node was changed")
 
 
 def saves_path(variables: Variables) -> str:

@@ -3,12 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Converts variables to the options of modules, for roles, playbooks and audits.
 
-The variables of the roles follow from the options of the modules. A task of the collection asks for them with variables
-of its own:
-
-- ``nodenet_role_options: true``: each option has a variable of the role ``kube_nat`` or ``calico_nat``.
-- ``nodenet_node_options: true``: the variables of the role ``node`` apply, too.
-- ``nodenet_task_options: {OPTION: VARIABLE}``: these variables give these options, if they are set.
+The variables of the roles follow from the options of the modules. A task of a playbook can name the variables that give
+some of its options: ``nodenet_task_options: {OPTION: VARIABLE}``.
 """
 
 from __future__ import annotations
@@ -23,10 +19,9 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.blanks import Blank, is_blank, read_blanks
+from ....module_utils.blanks import Blank, is_blank
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
-from ....module_utils.commands.rule_modules import mode_after
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
 from ....module_utils.option_table import is_set
@@ -36,14 +31,13 @@ from ..runtime.private_names import task_of, templar_of
 from ..runtime.templating import as_text, evaluate, with_variables
 from ..typed_text import typed_list
 from .blank_variables import blanks_in, is_role_default
-from .entry_lists import SEPARATOR, join_entries, parts_of
-from .evaluated_once import HAS_LOOK, evaluated_once
+from .entry_lists import EXPECT, SEPARATOR, join_entries, parts_of
 from .kubespray import kubespray_options
 from .option_variables import name_inputs, replacing_options
 from .references import References, missing_facts
-from .role_defaults import HOST_DEFAULTS, NODE_DEFAULTS, ROLE_DEFAULTS
+from .role_defaults import NODE_DEFAULTS, ROLE_DEFAULTS
 from .site import is_our_playbook, site_paths
-from .variable_table import VARIABLES
+from .variable_table import PLAYBOOK_VARIABLES, VARIABLES
 
 KUBE_PROXY = "kube_nat_chains"
 CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
@@ -53,24 +47,18 @@ NODE_VARIABLES = {
     "expect_plan": "node_expect_plans",
     **{option: f"node_{option}" for option in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
                                                "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
-#: The steps of a role set this to the result of ``node_agent`` that names the stored configurations.
-STORED_BEFORE = "node_stored_before"
 #: The key of a playbook's snapshot that has the files of ``node_cluster``, if they are its source.
 OF_NODE_CLUSTER = "of_node_cluster"
-#: The beginnings of the variables that the tasks of a role or of apply evaluate once for each host.
-_EVALUATED_ONCE = ("kube_nat_", "calico_nat_", "node_", "prerequisites_", "persistence_", "nodenet_refuse",
-                   "nodenet_accept", "nodenet_plan", "nodenet_allow_empty")
-#: A variable that uses one of these changes from step to step.
-_SET_BY_STEPS = {"kube_nat_result", "fleet_updates_stored", STORED_BEFORE,
-                 *(f"calico_nat_{module.removeprefix('calico_')}_result" for module in CALICO_MODULES)}
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
 _INTERNAL = (*INTERNAL_OPTIONS, "kube_proxy_mode", "exclusive")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
+#: The variables that earlier releases have read, each with its replacement.
+_REMOVED = dict.fromkeys(("calico_nat_masq_dataplane", "calico_nat_floating_ip_dataplane"), "calico_nat_dataplane")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
-_SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
+SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
 #: The variables for its other options.
 _SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty",
@@ -95,6 +83,8 @@ class Variables:
         #: The names of the extra variables.
         self.extra = extra
         self.templar = templar
+        #: See :meth:`evaluated_once`. Each value is kept with its template, so that no id is used again.
+        self._known: dict[tuple[str, int], tuple[Any, Any]] | None = None
 
     @classmethod
     def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
@@ -112,17 +102,24 @@ class Variables:
                 return typed_list(name, value)
         return value
 
+    def evaluated_once(self) -> Variables:
+        """Return variables that keep each value. Otherwise a lookup can give another answer each time it is read."""
+        once = Variables(self.raw, self.templar, self.extra)
+        once._known = {}
+        return once
+
     def _value(self, name: str) -> Any:
-        if HAS_LOOK not in self.raw or not name.startswith(_EVALUATED_ONCE):
-            return evaluate(self.templar, self.raw[name])
-        used = References().of([name], [self.raw])
-        if not used or not used.isdisjoint(_SET_BY_STEPS):
-            return evaluate(self.templar, self.raw[name])
-        # The key has the template, because tasks can have different defaults for one variable.
-        return evaluated_once(self.raw, f"{name} {self.raw[name]!r}", lambda: self._evaluate(name, used))
+        raw = self.raw[name]
+        if raw is None or isinstance(raw, bool):
+            return raw
+        if self._known is None:
+            return evaluate(self.templar, raw)
+        if (name, id(raw)) not in self._known:
+            self._known[name, id(raw)] = raw, self._evaluate(name, References().of([name], [self.raw]))
+        return self._known[name, id(raw)][1]
 
     def _evaluate(self, name: str, used: Collection[str]) -> Any:
-        """Return the value of a template, for which our variables in ``used`` have the values that other tasks get."""
+        """Return the value of a template, for which our variables in ``used`` have the values that are kept."""
         values = {}
         # Ansible reports a variable that uses itself.
         for other in used if name not in used else ():
@@ -143,7 +140,14 @@ class Variables:
 
     def with_values(self, values: Mapping[str, Any]) -> Variables:
         """Return these variables with further ones, which their templates see, too."""
-        return self.of_values({**self.raw, **values})
+        extended = self.of_values({**self.raw, **values})
+        extended._known = self._known
+        return extended
+
+    def with_defaults(self) -> Variables:
+        """Return these variables with the defaults of the roles. Variables of the user may refer to them."""
+        missing = {name: value for name, value in ROLE_DEFAULTS.items() if name not in self.raw}
+        return self.with_values(missing) if missing else self
 
     def of_values(self, values: dict[str, Any]) -> Variables:
         """Return other variables in the same task, such as those of another host."""
@@ -187,9 +191,7 @@ class _Given(NamedTuple):
 
 
 def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
-    """Return the options of a task. Its ``arguments``, such as ``module_defaults``, apply where no variable does."""
-    if variables.get("nodenet_role_options"):
-        return _options_in_role(module, arguments, variables)
+    """Return the options of a module's own task. Its ``arguments`` apply where no variable does."""
     given = _named_options(variables)
     options = Options({**arguments, **given.values}, given.variables).given(module)
     if module in (*ARGUMENTS, "nftables_readiness"):
@@ -198,63 +200,47 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
     return options
 
 
-def is_switched_on(module: str, variables: Variables) -> bool:
-    """Return whether a task runs its module. Only the roles have switches. Raises ``ValueError``."""
-    if not variables.get("nodenet_role_options"):
-        return True
-    # Saved files do not contain the node's addresses.
-    if module == "calico_host_ips" and variables.read("calico_nat_saves") and _option_value(
-            ["calico_nat_host_ips_addresses"], variables, {}).value is None:
-        return False
-    if variables.get("nodenet_node_options"):
-        return module in audited_modules(variables, has_calico=False)
-    return module == KUBE_PROXY or variables.is_on(prefix_of(module), True)
-
-
 def unstored_modules(variables: Variables) -> list[str]:
     """Return the modules of the role ``node`` whose configuration the user does not want to keep on the node."""
     def is_stored(module: str) -> bool:
-        names = [*_role_names(module, "remember"), "node_remember"]
-        name, value = _first_set(names, variables)
+        name, value = _first_set([_role_name(module, "remember"), "node_remember"], variables)
         return value is not None and as_switch(name, value)
 
     return [module for module in audited_modules(variables, has_calico=False) if not is_stored(module)]
 
 
-def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
-    is_node = bool(variables.get("nodenet_node_options"))
-    # A configuration that an earlier run has stored would undo this run, so the module must update it.
-    was_stored = is_node and module in (variables.raw.get(STORED_BEFORE) or {}).get("stored", ())
-    if was_stored:
-        variables = variables.with_values({"fleet_updates_stored": True})
-    given, blanks = _role_options(module, variables, is_node)
+def role_options(module: str, arguments: Mapping[str, Any], variables: Variables,
+                 blanks_of_cluster: Iterable[Blank] = ()) -> Options:
+    """Return the options that a role gives a module. ``arguments``, from ``module_defaults``, have the lowest rank."""
+    given, blanks = _role_options(module, variables)
     options = Options({**Options(dict(arguments), {}).given(module).values, **given.values}, given.variables)
     options.values.pop("exclusive", None)
     of_defaults = {name: arguments[name] for name in arguments.keys() - {"exclusive", *given.values}}
-    snapshot = variables.raw.get("fleet_snapshot") or {}
-    if "sha256" in snapshot and snapshot["sha256"] in str(options.values.get("cluster")):
-        blanks += read_blanks(snapshot.get("blanks"))
-        options.values.update(_with_a_value({"cluster_read_at": snapshot.get("read_at")}))
-    _add_blanks(options, [*blanks, *_blanks_of_task(module, of_defaults)])
-    if variables.get("fleet_removes"):
-        options.values.update(remember=was_stored, leave_to_owner=True)
-    if is_node:
-        _warn_about_state_dirs(module, variables)
-    if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):
-        options.values["kube_proxy_mode"] = mode
+    _add_blanks(options, [*blanks, *blanks_of_cluster, *_blanks_of_task(module, of_defaults)])
+    _warn_about_state_dirs(module, variables)
     options.values.update(kubespray_options(options.values, variables.get))
     return options
+
+
+def is_given(name: str, variables: Variables) -> bool:
+    """Return whether a variable of a module has a value, also through a suffix."""
+    return _option_value([name], variables, {}).value is not None
+
+
+def cluster_option(module: str, variables: Variables) -> Any:
+    """Return the files that ``role_options`` puts into the option ``cluster``, and evaluate no other option."""
+    return _cluster_files(*_first_set([_role_name(module, "cluster"), "node_cluster"], variables), variables)
 
 
 def snapshot_options(arguments: Mapping[str, Any], variables: Variables) -> Options:
     """Return the options of ``cluster_snapshot`` in a playbook: ``arguments``, and what the user's variables say."""
     given = _with_a_value({option: variables.read(name) for option, name in _SNAPSHOT_VARIABLES.items()})
-    return Options({**arguments, **given}, {**_SOURCE_VARIABLES, **_SNAPSHOT_VARIABLES})
+    return Options({**arguments, **given}, {**SOURCE_VARIABLES, **_SNAPSHOT_VARIABLES})
 
 
 def audit_options(module: str, variables: Variables) -> Options:
     """Return the options that the role ``node`` would pass to a module, without those that only concern writing."""
-    options, _blanks = _role_options(module, variables, is_node=True, without=_OF_WRITING)
+    options, _blanks = _role_options(module, variables, without=_OF_WRITING)
     return Options(_with_a_value({**options.values, **kubespray_options(options.values, variables.get)}),
                    options.variables)
 
@@ -278,18 +264,18 @@ def prefix_of(module: str) -> str:
     return "kube_nat" if module == KUBE_PROXY else f"calico_nat_{module.removeprefix('calico_')}"
 
 
-def role_variables(module: str) -> dict[str, list[str]]:
-    """Return the variables of each option in the module's own role, the most specific first."""
-    return {option: _role_names(module, option) for option in ARGUMENTS[module]["argument_spec"]
+@cache
+def role_variables(module: str) -> Mapping[str, str]:
+    """Return the variable of each option in the module's own role."""
+    return {option: _role_name(module, option) for option in ARGUMENTS[module]["argument_spec"]
             if option not in _INTERNAL}
 
 
 @cache
 def _own_variables() -> set[str]:
-    """Return the variables that are evaluated once. Users have others with these prefixes, which keep their types."""
-    names = {*VARIABLES, *ROLE_DEFAULTS, *HOST_DEFAULTS, *NODE_VARIABLES.values(), *map(prefix_of, CALICO_MODULES),
-             *(name for module in MODULE_ORDER for names in role_variables(module).values() for name in names)}
-    return {name for name in names if name.startswith(_EVALUATED_ONCE)}
+    """Return the variables of the collection. Users have others with the same prefixes."""
+    return {*PLAYBOOK_VARIABLES, *ROLE_DEFAULTS, *NODE_VARIABLES.values(), *map(prefix_of, CALICO_MODULES), EXPECT,
+            *(name for module in MODULE_ORDER for name in role_variables(module).values())}
 
 
 @cache
@@ -298,7 +284,7 @@ def _list_variables() -> set[str]:
     names = {name for name, variable in VARIABLES.items() if variable.type in ("list", "paths", "pattern")}
     return names.union(name for module in MODULE_ORDER for option, own in role_variables(module).items()
                        if ARGUMENTS[module]["argument_spec"][option].get("type") == "list"
-                       for name in (*own, NODE_VARIABLES.get(option, own[0])))
+                       for name in (own, NODE_VARIABLES.get(option, own)))
 
 
 def _named_options(variables: Variables) -> Options:
@@ -309,27 +295,25 @@ def _named_options(variables: Variables) -> Options:
     return Options(_with_a_value(values), dict(names))
 
 
-def _role_names(module: str, option: str) -> list[str]:
-    own = f"{prefix_of(module)}_{option}"
+def _role_name(module: str, option: str) -> str:
     if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
-        return [own]
-    if option == "dataplane" and module in ("calico_masq", "floating_ip"):
-        return [own, "calico_nat_dataplane"]
-    return ["calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"]
+        return f"{prefix_of(module)}_{option}"
+    return "calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"
 
 
-def _role_options(module: str, variables: Variables, is_node: bool,
-                  without: Collection[str] = ()) -> tuple[Options, list[Blank]]:
+def _role_options(module: str, variables: Variables, without: Collection[str] = ()) -> tuple[Options, list[Blank]]:
+    for removed in _REMOVED.keys() & variables.raw.keys():
+        raise AnsibleActionFail(f"{removed} no longer exists. Set {_REMOVED[removed]} instead")
     values: dict[str, Any] = {}
     sources: dict[str, str] = {}
     blanks: list[Blank] = []
-    for option, names in role_variables(module).items():
+    for option, own in role_variables(module).items():
         if option in without:
             continue
-        if is_node and option in NODE_VARIABLES:
-            # Modules, guard and node agent share one state directory.
-            names = [*(name for name in names if option != "state_dir" or name in variables.extra),
-                     NODE_VARIABLES[option]]
+        names = [own, NODE_VARIABLES[option]] if option in NODE_VARIABLES else [own]
+        # Modules, guard and node agent share one state directory.
+        if option == "state_dir" and own not in variables.extra:
+            names.remove(own)
         if not without:
             # An audit has no check for vanished Services, so it needs no switch.
             names = _with_playbook_switch(names, variables)
@@ -431,21 +415,9 @@ def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
     return {option: value for option, value in values.items() if is_set(option, value, is_variable=True)}
 
 
-def _proxy_mode(variables: Variables) -> str:
-    """Return the mode that the role ``node`` has just given kube-proxy's rules; empty if it does not manage them.
-
-    Calico's dataplane can follow that mode, and in check mode the node still shows the old one.
-    """
-    result = variables.raw.get("kube_nat_result")
-    if not result or any(result.get(key) for key in ("skipped", "skip_reason", "failed", "not_compared")):
-        return ""
-    return mode_after(result, variables.get("kube_nat_state") or variables.get("node_state"),
-                      variables.get("kube_nat_mode"))
-
-
 def _warn_about_state_dirs(module: str, variables: Variables) -> None:
     shared = variables.get("node_state_dir")
-    for name, harmless in ((role_variables(module)["state_dir"][0], shared), ("persistence_state_dir", DEFAULT_PATH)):
+    for name, harmless in ((role_variables(module)["state_dir"], shared), ("persistence_state_dir", DEFAULT_PATH)):
         path = variables.get(name)
         if path not in (None, shared, harmless) and name not in variables.extra:
             Display().warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "

@@ -28,9 +28,8 @@ _ROLES = COLLECTION / "roles"
 _OWN = ("nodenet_", "kube_nat_", "calico_nat_")
 _OWN_SIMILARITY, _SIMILARITY = 0.7, 0.82
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
-_INTERNAL = {"nodenet_probe", "nodenet_inventory_cluster", "nodenet_results_dir",
-             "nodenet_results_only", "nodenet_review_plan", "nodenet_write_run", "nodenet_write_hosts",
-             *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
+_INTERNAL = {"nodenet_inventory_cluster", "nodenet_results_dir", "nodenet_results_only", "nodenet_review_plan",
+             "nodenet_write_run", "nodenet_write_hosts"}
 
 
 def _documented(role: str) -> Iterator[str]:
@@ -41,7 +40,7 @@ def _documented(role: str) -> Iterator[str]:
 
 # Ansible imports this file once, before it starts a process for each host.
 _PUBLIC = {*PLAYBOOK_VARIABLES, *map(prefix_of, CALICO_MODULES),
-           *(name for module in MODULE_ORDER for names in role_variables(module).values() for name in names),
+           *(name for module in MODULE_ORDER for name in role_variables(module).values()),
            *(name for role in ("node", "prerequisites", "persistence", "follow") for name in _documented(role))}
 _KNOWN = _PUBLIC | _INTERNAL
 _ENDINGS = {prefix: sorted(name.removeprefix(prefix) for name in _PUBLIC if name.startswith(prefix))
@@ -95,7 +94,7 @@ def describe_misspelled(name: str, meant: str) -> str:
 def warn_about_unknown(values: Mapping[str, Any]) -> None:
     """Print a warning for each misspelled variable of a task. Ansible prints equal warnings only once."""
     for name, meant in without_used(dict(misspelled(values)), values).items():
-        consequence = " Such a name can stop apply and the roles" if meant in PROTECTING else ""
+        consequence = " Such a name stops a review or a write" if meant in PROTECTING else ""
         Display().warning(describe_misspelled(name, meant) + consequence)
 
 

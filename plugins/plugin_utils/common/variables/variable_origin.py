@@ -10,7 +10,7 @@ from typing import Any
 from ansible.vars.manager import VariableManager
 
 from ..runtime.private_names import inventory_of
-from .role_defaults import HOST_DEFAULTS, ROLE_DEFAULTS
+from .role_defaults import ROLE_DEFAULTS
 from .settings import Variables
 from .unknown_variables import is_public
 
@@ -30,10 +30,9 @@ def is_set_beside_inventory(name: str, variables: Variables, task: Any) -> bool:
 def variables_of_play(variables: Variables, task: Any) -> list[str]:
     """Return our variables that the play, its files, a role or an earlier task sets. Our playbooks do not get them."""
     of_inventory = _of_inventory(variables, task)
-    defaults = {**HOST_DEFAULTS, **ROLE_DEFAULTS}
     return sorted(str(name) for name, value in variables.raw.items()
                   if is_public(str(name)) and name not in variables.extra and value is not of_inventory.get(name)
-                  and not (name in defaults and value == defaults[name]))
+                  and not (name in ROLE_DEFAULTS and value == ROLE_DEFAULTS[name]))
 
 
 def _of_inventory(variables: Variables, task: Any) -> Any:

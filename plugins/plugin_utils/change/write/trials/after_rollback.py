@@ -9,8 +9,7 @@ The old rules have the endpoints of their time, whose pods may be gone. Nothing 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
@@ -24,12 +23,10 @@ from ....common.report.results import UNREACHABLE
 from ....common.report.values import first_of
 from ....common.runtime.private_names import remove_sent_files
 from ....common.step import INPUT_ERRORS
-from ....common.variables.resolver import resolve
-from ....common.variables.settings import KUBE_PROXY, Variables
+from ....common.variables.settings import KUBE_PROXY
 from ...look.exported_pods import pool_networks_in
+from ...look.host_steps import plain
 from ...look.modules import NodeModules
-from ...look.node_plan import plain
-from ...pin.window_settings import TRIES
 from ...report.entries import counted_as
 from ..running_batch import LEAST_SECONDS
 from .batch import SenderKind, SenderTrials, take_senders
@@ -40,34 +37,34 @@ _ADVICE = ("The old rules have the endpoints of their time, whose pods may be go
            "the cause.")
 
 
-def try_on_node(action: Any, variables: Variables) -> bool:
-    """Open the connections of a host. Return False if its variables do not ask for that."""
-    sender = SenderTrials(SenderKind.WRITER, str(variables.raw["inventory_hostname"]), TrialSet(2 * LEAST_SECONDS))
+def try_on_node(host: str, read_modules: Callable[[], NodeModules]) -> None:
+    """Open the connections of a host. ``read_modules``: reads its variables."""
+    sender = SenderTrials(SenderKind.WRITER, host, TrialSet(2 * LEAST_SECONDS))
     try:
-        if not resolve(variables, TRIES):
-            return False
-        sender = run_phase(action, variables, _with_request(sender, NodeModules(action, variables)), TrialPhase.BEFORE)
+        modules = read_modules()
+        try:
+            sender = run_phase(modules, _with_request(sender, modules), TrialPhase.BEFORE)
+        finally:
+            remove_sent_files(modules.action)
     except AnsibleConnectionFailure as error:
         sender = sender._replace(error=f"{UNREACHABLE}: {plain(error.message)}")
     except (AnsibleError, *INPUT_ERRORS) as error:
         sender = sender._replace(error=plain(str(getattr(error, "message", error))))
-    finally:
-        remove_sent_files(action)
     sender.save()
-    return True
 
 
 def _with_request(sender: SenderTrials, modules: NodeModules) -> SenderTrials:
     """Send the cluster file, and return the sender with what its node needs to find targets and clients."""
-    if not modules.expectations:
+    settings = modules.settings
+    if not settings.expectations.own:
         return sender
-    requests = RuleRequests(modules.action, modules.variables.raw)
-    options = {name: modules.options(name) for name in modules.names()}
-    sent = {name: requests.request(of_module).arguments for name, of_module in options.items()
-            if of_module.values.get("cluster") or of_module.values.get("services")}
+    requests = RuleRequests(modules.action)
+    options = {name: modules.options(name) for name in settings.modules}
+    sent = {name: requests.request(of_module, settings.clusters.get(name)).arguments
+            for name, of_module in options.items() if of_module.values.keys() & {"cluster", "services"}}
     if not sent:
-        # The playbook apply has read the cluster itself. The node has stored those objects.
-        sent = {KUBE_PROXY: {"state": "gathered", "state_dir": modules.variables.read("node_state_dir")}}
+        # The write has read another source than node_cluster. The node has stored those objects.
+        sent = {KUBE_PROXY: {"state": "gathered", "state_dir": settings.state_dir}}
     values = {name: of_module.values for name, of_module in options.items()}
     order = sender.order._replace(
         pools=sorted(pool_networks_in(value_at(values, "calico_masq", "pools"))), login_ports=login_ports(modules),
@@ -75,17 +72,18 @@ def _with_request(sender: SenderTrials, modules: NodeModules) -> SenderTrials:
     return sender._replace(order=order, request=plain(modules.expectation_request(sent) or {}))
 
 
-def finish_trials(action: Any, variables: Variables, without_rules: Collection[str]) -> list[str]:
+def finish_trials(without_rules: Collection[str], is_on_node: bool) -> list[str]:
     """Open the connections of the controller, and return the lines about all connections.
 
     ``without_rules``: the hosts that the rollback has left without rules. The result names that cause.
+    ``is_on_node``: see ``controller_for``.
     """
     senders = take_senders()
     if not senders:
         return []
-    controller = controller_for(action, variables, [sender.order for sender in senders])
+    controller = controller_for([sender.order for sender in senders], is_on_node)
     if controller.order.entries:
-        senders.append(controller if controller.error else run_phase(action, variables, controller, TrialPhase.BEFORE))
+        senders.append(controller if controller.error else run_phase(None, controller, TrialPhase.BEFORE))
     return list(describe_trials(senders, without_rules))
 
 

@@ -5,15 +5,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
 from .....module_utils.agent.commit_confirm.own_trials import OwnTrials
-from .....module_utils.cluster.file import ClusterFileError
 from .....module_utils.cluster.lenient import value_at
 from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.results import as_json, from_json
@@ -27,41 +25,33 @@ from .....module_utils.expectations.trials.records import (
 from .....module_utils.expectations.trials.sending import first_trials, later_trials
 from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
-from ....common.cluster.host_nodes import node_candidates
 from ....common.cluster.saved_pods import noted_pod_directory
-from ....common.files import once_per_run, write_private
-from ....common.node.rule_request import reduced_cluster
+from ....common.files import write_private
 from ....common.report.results import UNREACHABLE, error_of
-from ....common.runtime.private_names import play_id, remove_sent_files, task_of
+from ....common.runtime.private_names import remove_sent_files
 from ....common.runtime.python import run_on_node
-from ....common.runtime.templating import evaluate
-from ....common.variables.expect_variables import requested_entry
-from ....common.variables.host_variables import variables_by_host
-from ....common.variables.settings import KUBE_PROXY, Variables
+from ....common.variables.settings import KUBE_PROXY
 from ...journal.entries import current_entries, enter
 from ...journal.permission import JournalBatch
 from ...journal.records import RollbackTried
-from ...look.connection import server_of
 from ...look.exported_pods import pool_networks_in
-from ...look.host_steps import with_cached_cluster
+from ...look.host_steps import plain, with_cached_cluster
 from ...look.modules import NodeModules
-from ...look.node_plan import plain
-from ...look.play_entries import entries_of_host
-from ...pin.window import Window
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
 from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch
 from .independent import with_independent_trials
 from .results import effect_of_rollback, why_not_confirmed, why_not_writable, with_earlier_results
 from .traced import entries_with_new_source, unchanged_entries
-from .witnesses import OtherHost, arriving_entries, order_of_controller, orders_of_witnesses
+from .witnesses import order_of_controller, orders_of_witnesses
 
 
-def try_before(modules: NodeModules, window: Window, record: HostChanges, seconds: float) -> str:
+def try_before(modules: NodeModules, record: HostChanges, seconds: float) -> str:
     """Find and run the trials of a host whose rules will change. Return the error of its node, if there is one.
 
     ``seconds``: the time limit of each phase.
     """
+    window = modules.settings.window
     sent = {name: with_cached_cluster(options) for name, options in record.sent.items()}
     notes, paths, outlook = ReviewStore.read().verdict_notes, record.joint.paths, record.joint.outlook
     detect_local = sent.get(KUBE_PROXY, {}).get("detect_local")
@@ -75,18 +65,17 @@ def try_before(modules: NodeModules, window: Window, record: HostChanges, second
                           request=plain(modules.expectation_request(sent) or {}),
                           is_only_probe=window.is_strict and not (window.probes or window.probe_tasks),
                           floating_ips=[*outlook.before.get(FLOATING_IPS, ()), *held] if outlook else None)
-    sender = run_phase(modules.action, modules.variables, sender, TrialPhase.BEFORE)
+    sender = run_phase(modules, sender, TrialPhase.BEFORE)
     sender.save()
     return sender.error
 
 
 def login_ports(modules: NodeModules) -> list[int]:
     """Return the ports on which Ansible reaches the hosts of the play."""
-    if not modules.traces_paths:
+    own, expectations = modules.settings.server, modules.settings.expectations
+    if not expectations.entries:
         return []
-    own = server_of(modules.action, modules.variables)
-    others = _hosts_of_play(modules.action, modules.variables)
-    return sorted({*([own["port"]] if own else []), *(other.port for other in others if other.port)})
+    return sorted({*([own["port"]] if own else []), *(other.port for other in expectations.hosts if other.port)})
 
 
 def _pools(record: HostChanges) -> list[str]:
@@ -96,20 +85,21 @@ def _pools(record: HostChanges) -> list[str]:
     return sorted({*written, *pool_networks_in(record.sent.get("calico_masq", {}).get("pools"))})
 
 
-def choose_senders(action: Any, variables: Variables) -> list[str]:
+def choose_senders(modules: NodeModules, remaining: Collection[str]) -> list[str]:
     """Give the controller and a few other hosts their orders. Return the hosts, with "" for the controller.
 
-    The hosts of the batch learn which trials they may judge alone.
+    The hosts of the batch learn which trials they may judge alone. ``remaining``: the hosts that are still in the play.
     """
     writers = senders_of_batch()
     if not writers:
         return []
     orders, request = [writer.order for writer in writers], writers[0].request
     hosts = {writer.host for writer in writers}
-    others = _other_hosts(action, variables, hosts) if arriving_entries(orders) else []
+    others = [other for other in modules.settings.expectations.hosts
+              if other.host in remaining and other.host not in hosts]
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
                for host, order in orders_of_witnesses(orders, others).items()]
-    controller = controller_for(action, variables, orders)
+    controller = controller_for(orders, modules.settings.server is None)
     for sender in (*with_independent_trials(writers), *senders, controller):
         sender.save()
     return [sender.host for sender in (controller, *senders) if sender.order.entries and not sender.error]
@@ -127,57 +117,24 @@ def _can_break(sender: SenderTrials) -> bool:
     return any(trial.has_worked or trial.target.is_at_new_node for trial in sender.order.trials)
 
 
-def _guard_of(sender: SenderTrials, phase: str, variables: Variables) -> dict[str, Any]:
+def _guard_of(sender: SenderTrials, phase: str, state_dir: str) -> dict[str, Any]:
     """Return the arguments with which a phase shares its results with the guard of its node, if it does."""
     if (sender.kind, phase) != (SenderKind.WRITER, TrialPhase.AFTER) or not _can_break(sender):
         return {}
     batch = JournalBatch(current_entries())
-    return {"run_id": batch.begun.run_id, "state_dir": variables.read("node_state_dir"),
-            "has_probes": bool(batch.members[sender.host].turn.probes)}
+    turn = batch.members[sender.host].turn
+    if not turn.is_guarded:
+        return {}
+    return {"run_id": batch.begun.run_id, "state_dir": state_dir, "has_probes": bool(turn.probes)}
 
 
-def controller_for(action: Any, variables: Variables, orders: Sequence[TrialSet]) -> SenderTrials:
-    """Return the controller with its part of the orders of some nodes."""
-    error = "it runs on the node itself" if server_of(action, variables) is None else ""
+def controller_for(orders: Sequence[TrialSet], is_on_node: bool) -> SenderTrials:
+    """Return the controller with its part of the orders of some nodes. ``is_on_node``: Ansible runs on one of them."""
+    error = "it runs on the node itself" if is_on_node else ""
     return SenderTrials(SenderKind.CONTROLLER, "", order_of_controller(orders), error=error)
 
 
-def _other_hosts(action: Any, variables: Variables, writers: Collection[str]) -> list[OtherHost]:
-    remaining = {*variables.get("ansible_play_hosts")} - {*writers}
-    return [other for other in _hosts_of_play(action, variables) if other.host in remaining]
-
-
-def _hosts_of_play(action: Any, variables: Variables) -> list[OtherHost]:
-    """To evaluate the variables of all hosts is slow, so only the first batch of a play does it."""
-    if len(variables.raw["ansible_play_hosts_all"]) < 2:
-        return []
-    return once_per_run(C.DEFAULT_LOCAL_TMP, f"witnesses {play_id(task_of(action).get_play())}", (),
-                        lambda _path: [OtherHost(*plain(host)) for host in _read_hosts(action, variables)])
-
-
-def _read_hosts(action: Any, variables: Variables) -> Iterator[OtherHost]:
-    groups = variables.raw.get("groups", {})
-    for host, of_host in variables_by_host(variables):
-        # The tasks of that host report its invalid variables.
-        with suppress(AnsibleError, ValueError, TypeError, ClusterFileError):
-            names = _node_names(action, of_host)
-            entries = [entry.text for entry in entries_of_host(of_host)
-                       if requested_entry(entry, names, groups).is_selected]
-            yield OtherHost(host, names, entries, int(evaluate(of_host.templar, of_host.raw.get("ansible_port")) or 0))
-
-
-def _node_names(action: Any, of_host: Variables) -> list[str]:
-    host, given = str(of_host.raw["inventory_hostname"]), evaluate(of_host.templar, of_host.raw.get("node_name"))
-    names = [host, str(given or host.partition(".")[0])]
-    files = (of_host.raw.get("fleet_snapshot") or {}).get("path") or evaluate(of_host.templar,
-                                                                              of_host.raw.get("node_cluster"))
-    with suppress(AnsibleError, ClusterFileError):
-        if files:
-            names += node_candidates(reduced_cluster(action, of_host.raw, files).path, given, of_host)
-    return names
-
-
-def try_connections(action: Any, variables: Variables, host: str, phase: str) -> str:
+def try_connections(modules: NodeModules, host: str, phase: str) -> str:
     """Run one phase of a sender, if it is needed. Return the sender's error, if there is one."""
     sender = read_sender(host)
     if phase == TrialPhase.AGAIN and not any(trial.is_broken for trial in sender.order.trials):
@@ -186,7 +143,7 @@ def try_connections(action: Any, variables: Variables, host: str, phase: str) ->
         return ""
     if phase == TrialPhase.AFTER and sender.order.arriving:
         sender = with_earlier_results(sender, all_senders())
-    sender = run_phase(action, variables, sender, phase)
+    sender = run_phase(modules, sender, phase)
     sender.save()
     if phase == TrialPhase.AGAIN:
         note_effect()
@@ -208,10 +165,10 @@ def _is_lost() -> bool:
     return is_certain or not all(member.is_checked for member in JournalBatch(current_entries()).members.values())
 
 
-def run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: str) -> SenderTrials:
-    """Return a sender with the results of a phase, or with the error of its node."""
+def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str) -> SenderTrials:
+    """Return a sender with the results of a phase, or with the error of its node. The controller needs no modules."""
     is_first = phase == TrialPhase.BEFORE
-    if sender.kind == SenderKind.CONTROLLER:
+    if modules is None or sender.kind == SenderKind.CONTROLLER:
         order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase, _no_pods)
     elif not (sender.request if is_first else any(trial.has_client for trial in sender.order.trials)):
         # The node has nothing to send.
@@ -219,8 +176,8 @@ def run_phase(action: Any, variables: Variables, sender: SenderTrials, phase: st
     else:
         request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
         try:
-            result = _on_node(action, variables, order=as_json(sender.order), phase=plain(phase),
-                              expectations=request or None, **_guard_of(sender, phase, variables))
+            result = _on_node(modules, order=as_json(sender.order), phase=plain(phase), expectations=request or None,
+                              **_guard_of(sender, phase, modules.settings.state_dir))
             order = TrialSet(*from_json(plain(result["order"])))
         except AnsibleError as error:
             return sender._replace(error=plain(error.message))
@@ -239,14 +196,14 @@ def _no_pods(trials: Sequence[ExpectedTrial], _cleanup: object) -> list[list[Sou
     return [[] for _trial in trials]
 
 
-def _on_node(action: Any, variables: Variables, **arguments: Any) -> dict[str, Any]:
+def _on_node(modules: NodeModules, **arguments: Any) -> dict[str, Any]:
     """Return the result of ``commands/trials.py``. Raises ``AnsibleError``."""
     try:
-        result = run_on_node(action, "metal.nodenet.trials", arguments, variables.raw)
+        result = run_on_node(modules.action, "metal.nodenet.trials", arguments, modules.steps.task_vars)
     except AnsibleConnectionFailure as error:
         raise AnsibleError(f"{UNREACHABLE}: {error.message}") from None
     finally:
-        remove_sent_files(action)
+        remove_sent_files(modules.action)
     if result.get("failed"):
         raise AnsibleError(error_of(result))
     return result
@@ -257,7 +214,7 @@ def problem_before_write() -> str:
     return _once_for_batch("write", lambda: why_not_writable(senders_of_batch()))
 
 
-def problem_after_write(action: Any, variables: Variables) -> str:
+def problem_after_write(modules: NodeModules) -> str:
     """Return why no host of the batch may be confirmed; empty if all may."""
     def decide() -> str:
         senders = senders_of_batch()
@@ -265,8 +222,8 @@ def problem_after_write(action: Any, variables: Variables) -> str:
             endpoints = None
             # If the follower cannot say what the cluster has now, each failure counts.
             with suppress(AnsibleError):
-                endpoints = plain(_on_node(action, variables, services=services,
-                                           state_dir=variables.read("node_state_dir"))["endpoints"])
+                endpoints = plain(_on_node(modules, services=services,
+                                           state_dir=modules.settings.state_dir)["endpoints"])
             for sender in senders:
                 sender._replace(order=without_ended_pods(sender.order, endpoints)).save()
         return why_not_confirmed(senders_of_batch())

@@ -6,8 +6,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence
 
 from .....module_utils.expectations.expectation import OUTSIDE, Expectation
 from .....module_utils.expectations.trials.records import (
@@ -15,21 +14,10 @@ from .....module_utils.expectations.trials.records import (
     TrialSet,
     TrialTarget,
 )
+from ...look.host_settings import OtherHost
 
 #: Entries that name their pods or nodes can need so many hosts.
 _MOST_WITNESSES = 6
-
-
-class OtherHost(NamedTuple):
-    """A host of the run whose rules this batch does not change."""
-
-    host: str
-    #: What it may be called in the cluster.
-    names: Collection[str]
-    #: The texts of its entries, without those whose key ``via`` leaves it out.
-    entries: Collection[str]
-    #: Its ``ansible_port``; 0 if that is not set.
-    port: int = 0
 
 
 def order_of_controller(writers: Sequence[TrialSet]) -> TrialSet:

@@ -1,0 +1,251 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts Ansible's variables to the typed settings of one host. No later step reads the variables.
+
+Each variable is evaluated once, so a lookup has the same value in the write as in the verdict. Two things are read
+again, because they can have secrets that must not be stored: the source of the cluster, and the probes.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import ansible.constants as C
+from ansible import context
+from ansible.utils.display import Display
+
+from ....module_utils.state_dir import DEFAULT_PATH
+from ...common.cluster.reduce import ReducedFile
+from ...common.files import once_per_run
+from ...common.node.rule_request import ModuleCluster, module_cluster
+from ...common.report.results import CHANGES
+from ...common.runtime.private_names import task_of
+from ...common.runtime.templating import as_text
+from ...common.runtime.time_limit import NodeTimeout
+from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES
+from ...common.variables.access import NOT_THROUGH_PODS, wants_pod
+from ...common.variables.near_misses import refuse_near_misses
+from ...common.variables.preview_variables import preview_variable
+from ...common.variables.resolver import resolve
+from ...common.variables.settings import SOURCE_VARIABLES, Options, Variables, cluster_option
+from ...common.variables.variable_origin import is_set_beside_inventory, variables_of_play
+from ...common.variables.variable_table import variables_of
+from ...common.variables.variable_values import check_node_values, warn_about_unused_entries
+from ..judge.gate import Gate
+from ..look.connection import server_of
+from ..look.host_record import HostRecord
+from ..look.host_settings import HostExpectations, HostSettings
+from ..look.host_steps import plain
+from ..pin.window import Window
+from ..pin.window_settings import SERIAL, PlaySettings, WindowSettings, given_batch_sizes, resolve_settings
+from ..records.store import ReviewStore
+from ..report.outcome import plan_fails_on
+from ..write.commands import Reach
+from ..write.runs import controller_directory
+from .cluster import ClusterFacts, read_snapshot, reads_node_cluster
+from .play_hosts import host_expectations
+from .protections import free_strategy, window_of_use
+from .request import NODE, RoleRequest
+from .steps import read_steps, selected_modules
+
+#: The switches with which the role ``node`` runs what another role stands for.
+_SWITCHES: Mapping[str, Mapping[str, Any]] = {
+    KUBE_NAT: {"node_kube_nat": True, "node_calico_nat": False, "node_persistence": False},
+    CALICO_NAT: {"node_kube_nat": False, "node_calico_nat": True, "node_persistence": False},
+    PREREQUISITES: {"node_prerequisites": True, "node_state": "present"},
+    PERSISTENCE_ROLE: {"node_persistence": True, "node_state": "present"}}
+_REMOVAL = {"kube_nat_state": "absent", "calico_nat_state": "absent"}
+
+
+class HostEntry:
+    """The variables of the host of a task. Members raise ``AnsibleError``, ``ValueError`` and ``StateError``."""
+
+    def __init__(self, action: Any, variables: Variables, request: RoleRequest, record: HostRecord) -> None:
+        """``action``: the plugin of the task."""
+        self._action, self._task, self.request, self._record = action, task_of(action), request, record
+        #: The variables as Ansible has passed them.
+        self.given = variables.evaluated_once()
+        self.is_check = bool(self._task.check_mode)
+
+    @cached_property
+    def variables(self) -> Variables:
+        """The variables with which the role ``node`` does what the request asks for."""
+        values = {**_SWITCHES.get(self.request.role, {}), **(_REMOVAL if self.request.removes else {})}
+        if directory := self._own_state_dir:
+            values["node_state_dir"] = as_text(directory)
+        return self.given.with_defaults().with_values(values)
+
+    @cached_property
+    def _own_state_dir(self) -> str:
+        """The directory that replaces ``node_state_dir``. Modules, guard and node agent must share one."""
+        own = self.request.role
+        names = [f"{role}_state_dir" for role in (KUBE_NAT, CALICO_NAT, PERSISTENCE_ROLE)
+                 if role == own or (own == NODE and f"{role}_state_dir" in self.given.extra)]
+        directories = {name: str(value) for name in names if (value := self.given.with_defaults().read(name))}
+        if len({*directories.values()}) > 1:
+            raise ValueError(f"{' and '.join(directories)} differ, but modules, guard and node agent must share one "
+                             "directory. Set node_state_dir instead")
+        return next(iter(directories.values()), "")
+
+    @cached_property
+    def parts(self) -> list[str]:
+        """The parts of the role that the tags select."""
+        return self.request.selected_parts(self._task, self.given)
+
+    @property
+    def has_rules(self) -> bool:
+        """Whether these parts can write rules. Only then does a use make or enforce a plan."""
+        return not self.request.removes and not {KUBE_NAT, CALICO_NAT}.isdisjoint(self.parts)
+
+    @cached_property
+    def is_pinned(self) -> bool:
+        """Whether the run must write only what a plan has shown.
+
+        A check makes a new plan although the inventory names one. Otherwise nobody could renew that plan.
+        """
+        if not self.has_rules or self.request.plan_name:
+            return False
+        if self.is_check and not is_set_beside_inventory("nodenet_plan", self.given, self._task):
+            return False
+        if not (plan := resolve(self.given, "nodenet_plan")):
+            return False
+        # An earlier play of a check has begun to make this plan.
+        return not (context.CLIARGS.get("check") and ReviewStore.read().saves(Path(plan).expanduser().resolve()))
+
+    @property
+    def makes_plan(self) -> bool:
+        """Whether the use saves a review. A pinned run must not replace its own plan."""
+        return self.is_check and self.has_rules and not self.is_pinned
+
+    @cached_property
+    def folder(self) -> str:
+        """The value of ``nodenet_dir``, or its default."""
+        return controller_directory(self.given)
+
+    def fail_on(self) -> list[str]:
+        """Return what fails a review besides refusals."""
+        fail_on = sorted(plan_fails_on(resolve(self.given, "nodenet_fail_on")))
+        if context.CLIARGS.get("check") or self.request.plan_name:
+            return fail_on
+        if fail_on and not self.is_check:
+            Display().warning(f"nodenet_fail_on: {CHANGES} fails only a review, and has no effect on this run")
+        return []
+
+    @cached_property
+    def modules(self) -> list[str]:
+        """The modules that tags and variables select."""
+        return selected_modules(self.variables, self.parts)
+
+    @cached_property
+    def window_settings(self) -> WindowSettings:
+        """The protections as the variables have them. A review describes and pins these."""
+        play, forks = self._task.get_play(), int(self.given.get("ansible_forks") or 1)
+        has_plan, throttle = self.is_pinned or self.makes_plan, int(self._task.throttle or 0)
+        # These two say only where a review is.
+        names = [name for name in (variables_of_play(self.given, self._task) if has_plan else ())
+                 if name not in ("nodenet_dir", "nodenet_plan")]
+        settings = resolve_settings(self.variables, self._batch_sizes, has_plan and self.request.role == NODE)
+        settings = settings._replace(makes_plan=self.makes_plan, play=PlaySettings(
+            names, plain(play.serial), len(self.given.raw["ansible_play_hosts_all"]),
+            min(forks, throttle) if throttle > 0 else forks, free_strategy(play), self.request.is_whole_change))
+        return window_of_use(settings, self.variables, self.modules, self.request.removes, self.is_pinned)
+
+    def _batch_sizes(self) -> list[int | str] | None:
+        """Return ``nodenet_serial``, which has one value for all hosts of a use of the role."""
+        def read(_path: str) -> str:
+            is_of_play = is_set_beside_inventory(SERIAL, self.given, self._task)
+            return json.dumps(given_batch_sizes(self.given, self._task.get_play().hosts, is_of_play))
+
+        sizes: list[int | str] | None = json.loads(
+            once_per_run(C.DEFAULT_LOCAL_TMP, f"{SERIAL} {self._record.review}", (), read))
+        return sizes
+
+    def settings(self, reads_source: bool = True) -> HostSettings:
+        """Check the variables, and return the settings. Without ``reads_source``, only ``node_cluster`` is read."""
+        refuse_near_misses(self.variables)
+        window_settings = self.window_settings
+        if self.is_check and not self.is_pinned:
+            # The other variables may get their values only in the write.
+            window_settings = window_settings.only(["nodenet_current_endpoints"])
+        window = Window(window_settings)
+        snapshot = self._snapshot(window, self._record.review) if reads_source else {}
+        variables = self._with_snapshot(snapshot)
+        self._check(variables)
+        gate = Gate.of(variables)
+        steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot)
+        settings = HostSettings(
+            self._record.host, steps, self._clusters(steps), str(snapshot.get("source", "")),
+            str(variables.read("node_state_dir") or DEFAULT_PATH), variables.is_on("node_takeover"), gate,
+            HostExpectations(), window_settings, NodeTimeout(None, 0), server_of(self._action, variables),
+            self.request.removes, self.request.role == NODE and {KUBE_NAT, CALICO_NAT} <= {*self.parts},
+            self._use_of_node())
+        self._warn_about_cluster(settings.export, window, is_checked=bool(snapshot))
+        return settings._replace(
+            timeout=NodeTimeout.of(variables, ClusterFacts.of(settings.export).services, not self.is_check),
+            expectations=host_expectations(self._action, variables, settings) if self.has_rules and self.modules
+            else HostExpectations())
+
+    def _check(self, variables: Variables) -> None:
+        playbook = "plan" if self.is_check else "apply"
+        if not self.has_rules:
+            playbook = "remove" if self.request.removes else "prepare"
+        # The source is checked once for all hosts.
+        check_node_values(variables, self.modules, variables_of(playbook).difference(SOURCE_VARIABLES.values()))
+        if not self.has_rules:
+            return
+        if name := preview_variable(variables):
+            raise ValueError(f"{name} is set, but this run is for the objects that the cluster has. Apply the "
+                             "manifests with kubectl, and remove this variable. Only metal.nodenet.plan previews them")
+        if self.request.plan_name and not self.modules:
+            raise ValueError("there is nothing to plan, because all modules are switched off")
+        if wants_pod(variables.get):
+            Display().warning(NOT_THROUGH_PODS)
+        warn_about_unused_entries(variables)
+
+    def _snapshot(self, window: Window, occasion: str) -> Mapping[str, Any]:
+        if self.request.removes or not reads_node_cluster(self.variables, self.modules):
+            return {}
+        return read_snapshot(self._action, self.variables, window, self.folder, occasion)
+
+    def _with_snapshot(self, snapshot: Mapping[str, Any]) -> Variables:
+        return self.variables.with_values({"node_cluster": as_text([snapshot["path"]])}) if snapshot else self.variables
+
+    def _clusters(self, steps: Mapping[str, Options]) -> dict[str, ModuleCluster]:
+        return {module: cluster for module in self.modules
+                if (cluster := module_cluster(self._action, self.given, steps[module]))}
+
+    def _warn_about_cluster(self, file: ReducedFile | None, window: Window, is_checked: bool) -> None:
+        facts = ClusterFacts.of(file)
+        for message in () if is_checked else facts.overlaps:
+            Display().warning(message)
+        if window.is_strict and self.modules and not facts.has_nodes:
+            Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
+
+    def _use_of_node(self) -> int | None:
+        """Return how often the command has used the role ``node`` on the host, with this use; None in another role."""
+        if self.request.role != NODE:
+            return None
+        return max(1, sum(review.rpartition("-")[0].endswith(f"-{NODE}") for review in self._record.reviews))
+
+    def reach(self) -> Sequence[Any]:
+        """Return the fields of the host's ``Reach``."""
+        reach = Reach.of(self.given, self._task)
+        own = {"node_state_dir": self._own_state_dir} if self._own_state_dir else {}
+        return list(reach._replace(variables={**reach.variables, **own}))
+
+    def with_current_objects(self, settings: HostSettings, occasion: str) -> HostSettings:
+        """Return the settings with the objects that the source of the cluster has now."""
+        snapshot = self._snapshot(settings.window, occasion)
+        variables, steps = self._with_snapshot(snapshot), dict(settings.steps)
+        for module in settings.clusters:
+            values, names = steps[module]
+            values = {**values, "cluster": plain(cluster_option(module, variables))}
+            if "cluster_read_at" in values:
+                values["cluster_read_at"] = snapshot["read_at"]
+            steps[module] = Options(values, names)
+        return settings._replace(steps=steps, clusters=self._clusters(steps))

@@ -1,0 +1,311 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The first task of the role: reads the variables of one host, looks at its node, and adds its changes to the review.
+
+A host without changes is done after this task, unless the changes of another host need a verdict.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import ansible.constants as C
+from ansible import context
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
+from ansible.utils.display import Display
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.messages import printable
+from ....module_utils.reconcile.result import CUT_BRIDGES
+from ...common.cluster.selection import IGNORED_BY_FOLLOW
+from ...common.files import once_per_run
+from ...common.report.groups import ModuleResult
+from ...common.report.results import UNREACHABLE
+from ...common.runtime.private_names import hide_source, play_id, task_of
+from ...common.runtime.task_result import shown_as_skipped
+from ...common.runtime.time_limit import TIMED_OUT, set_timeout
+from ...common.selection.host_pattern import count_beyond_limit
+from ...common.step import INPUT_ERRORS
+from ...common.variables.settings import Variables
+from ..journal.entries import JournalStep, all_entries, enter
+from ..journal.records import Looked
+from ..journal.result import REMOVE, ROLE, written_modules
+from ..look.clearance import StoppedError, stop_unless_allowed
+from ..look.host_record import HostRecord
+from ..look.host_steps import HostSteps
+from ..look.modules import NodeModules
+from ..look.node_plan import HostRefusedError, NodePlan, compare_input, node_plan, refuse_obstacles, step_errors
+from ..look.system_changes import note_system_changes
+from ..look.task_output import PACKAGES, task_result
+from ..records.host_changes import HostChanges
+from ..records.machines import note_machines
+from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_record, unjoined_marker_of
+from ..report.window import describe_selection
+from ..write.earlier_runs import guard_problem, with_earlier_runs
+from ..write.node_write import install_packages
+from ..write.result import begin_result
+from ..write.runs import attempts_directory, end_failed_attempt
+from ..write.undo import roll_back_run
+from .entry import HostEntry
+from .plan import as_saved, remove_last_review
+from .playbook_uses import later_hosts, serial_batches
+from .protections import check_strategy, free_strategy
+from .request import RoleRequest
+from .summary import PINNED_CHECK, finish_earlier_uses
+from .uses import joined_record
+
+
+class HostLook:
+    """The task on one host."""
+
+    def __init__(self, action: Any, variables: Variables, request: RoleRequest) -> None:
+        """``action``: the plugin of the task."""
+        self._action, self._task, self._request = action, task_of(action), request
+        self._host, self._play = str(variables.raw["inventory_hostname"]), play_id(self._task.get_play())
+        self.record = HostRecord(self._host, HostRecord.read(self._host).reviews)
+        self.record.begin_review(f"{self._play if request.joins_review else f'own-{self._play}'}-{request.kind}")
+        self._entry = HostEntry(action, variables, request, self.record)
+        self._variables, self._is_check = self._entry.given, self._entry.is_check
+        #: What is known about the use, also if a variable turns out to be invalid.
+        self._use: dict[str, Any] = {"needs_all_hosts": request.is_whole_change}
+
+    def run(self) -> dict[str, Any]:
+        """Return the result of the task. It tells the next one whether a verdict follows."""
+        record = self.record
+        if not self._entry.parts:
+            return shown_as_skipped()
+        try:
+            self._begin()
+            result = self._look()
+        except StoppedError:
+            record.save()
+            raise
+        except HostRefusedError as error:
+            self._fail(str(error), is_refused=True)
+            result = shown_as_skipped() if self._is_stopping() else {"failed": True, "msg": record.error}
+        except AnsibleConnectionFailure as error:
+            self._fail(f"{UNREACHABLE}: {error.message}")
+            raise
+        except (AnsibleError, *INPUT_ERRORS) as error:
+            self._fail(str(getattr(error, "message", error)))
+            hide_source(self._task)
+            result = {"failed": True, "msg": record.error}
+        return {**result, "is_joined": record.is_joined, "marker": str(marker_of(record.review)),
+                "unjoined": str(unjoined_marker_of(record.review)),
+                "is_in_step": not free_strategy(self._task.get_play())}
+
+    def _begin(self) -> None:
+        """Do what must happen even if a variable is invalid."""
+        entry, record, is_real_command = self._entry, self.record, not context.CLIARGS.get("check")
+        # A play of the user may have repaired the node.
+        TIMED_OUT.discard(self._host)
+        record.folder = attempts_directory(self._variables, may_create_default=True)
+        finish_earlier_uses(self._play, waits=self._is_check)
+        if is_real_command and not self._request.plan_name:
+            record.command = self._request.command
+            once_per_run(C.DEFAULT_LOCAL_TMP, f"result {record.review}", (), self._begin_result)
+        stop_unless_allowed(self._host, JournalStep.LOOK, self._task)
+        if entry.makes_plan:
+            self._use["report_folder"] = entry.folder
+            if not self._request.plan_name:
+                remove_last_review(self._variables, self._request.role, entry.folder)
+        if entry.is_pinned:
+            self._use.update(is_pinned=True, needs_all_hosts=True)
+            if self._is_check:
+                PINNED_CHECK.add(self._host)
+        if entry.has_rules:
+            self._use["fail_on"] = entry.fail_on()
+
+    def _begin_result(self, _path: str) -> None:
+        """Let the command end with a result, also for its later plays."""
+        later = self._later_hosts()
+        if later or not self._is_check:
+            hosts = sorted({*self._hosts("ansible_play_hosts_all"), *later})
+            begin_result(REMOVE if self._request.removes else ROLE, hosts, self._variables)
+
+    def _look(self) -> dict[str, Any]:
+        record, entry = self.record, self._entry
+        settings = record.settings = entry.settings()
+        if not settings.steps:
+            self._enter_look()
+            record.save()
+            return shown_as_skipped()
+        set_timeout(self._action, self._host, settings.timeout)
+        modules = NodeModules(HostSteps(self._action, self._variables.raw), record, settings)
+        if settings.modules and not settings.is_removal:
+            note_machines(self._action, self._variables, settings.export.path if settings.export else "")
+        if problem := settings.window.lost_protections(self._host):
+            raise HostRefusedError(problem)
+        compare_input(settings)
+        shown = self._read_node(modules)
+        self._check_protections(modules)
+        if not self._is_check and (record.work or settings.window.has_current_endpoints):
+            record.settings = settings._replace(reach=entry.reach())
+        self._add_to_review(modules)
+        self._enter_look()
+        return modules.steps.with_ansible_fields(shown)
+
+    def _read_node(self, modules: NodeModules) -> dict[str, Any]:
+        """Fill the record, and return what the task shows. Raises ``AnsibleError`` and ``HostRefusedError``."""
+        record, is_check = self.record, self._is_check or modules.settings.is_removal
+        modules.look(is_check)
+        installed, done = note_system_changes(modules), {}
+        if not self._is_check and (done := self._clear_the_way(modules)):
+            modules.look(is_check)
+            installed = note_system_changes(modules)
+        if errors := step_errors(modules):
+            raise AnsibleActionFail(errors)
+        results = {step: known.result for step, known in record.results.items() if not known.result.get("failed")}
+        if self._variables.raw.get("nodenet_select") and any(result.get("followed") for result in results.values()):
+            Display().warning(IGNORED_BY_FOLLOW)
+        if self._is_check:
+            return task_result(self._host, {**({PACKAGES: installed} if installed else {}), **results},
+                               is_summarised=True)
+        if problem := guard_problem(modules):
+            raise AnsibleActionFail(problem)
+        refuse_obstacles(modules)
+        if record.work or modules.settings.is_removal:
+            # The summary and the write show the rest.
+            return done
+        shown = task_result(self._host, results)
+        of_entries = [printable(f"{self._host}: {text}") for text in record.effect_warnings]
+        return {**shown, **done, "warnings": [*done.get("warnings", ()), *shown.get("warnings", ()), *of_entries]}
+
+    def _clear_the_way(self, modules: NodeModules) -> dict[str, Any]:
+        """Change what keeps a real run from reading the node's true state. Return the result, if there is one."""
+        record = self.record
+        if record.other_guard.get("is_expired"):
+            # The timer of that guard should have done this already.
+            rollback = roll_back_run(modules, {"run_id": record.other_guard["guard"]["run_id"]})
+            return {} if rollback.failure else {"changed": True}
+        lacks_commands = record.missing and any(result.get("failed") for result in modules.results().values())
+        return install_packages(modules) if lacks_commands and not self._use["needs_all_hosts"] else {}
+
+    def _check_protections(self, modules: NodeModules) -> None:
+        """Raise ``ValueError`` if the changes cannot get what the variables demand. A check fails like its write."""
+        is_last_word = not self._is_check or (context.CLIARGS.get("check") and not self._request.is_first_play)
+        if not (is_last_word and self._changes_traffic(modules)) or self._request.removes:
+            return
+        check_strategy(self._entry.window_settings, self._variables, self._is_check)
+        # A review makes the plan that a strict write needs.
+        if not self._is_check:
+            modules.settings.window.check_protections()
+
+    def _changes_traffic(self, modules: NodeModules) -> bool:
+        if not self._is_check:
+            return self.record.changes_traffic
+        return self.record.sets_sysctls or any(result.get("changed") for result in modules.results().values())
+
+    def _add_to_review(self, modules: NodeModules) -> None:
+        record, settings = self.record, modules.settings
+        is_judged = bool(settings.modules) and (self._is_check or self._entry.is_pinned or any(
+            CUT_BRIDGES in result for result in modules.results().values()))
+        if is_judged or (not self._is_check and (record.work or settings.is_removal)):
+            self._join(self._changes(modules))
+            self._warn_about_partial_review(modules)
+            return
+        record.save()
+        unjoined_marker_of(record.review).touch()
+        if record.command and settings.modules:
+            end_failed_attempt(record.folder, self._host)
+
+    def _changes(self, modules: NodeModules) -> HostChanges:
+        """Return the changes, with their effects together with those that earlier roles have found on the host."""
+        own = node_plan(modules)
+        plan, earlier = own, self._earlier_changes()
+        others = {name: module for name, module in earlier.by_module.items() if name not in own.results}
+        if others:
+            modules.sent, self.record.outlook = {**earlier.sent, **modules.sent}, None
+            results = {name: own.results.get(name) or _for_outlook(others[name])
+                       for name in MODULE_ORDER if name in modules.sent}
+            plan = NodePlan(results, modules.outlook(results, is_gate=True))
+        changes = plan._replace(results=modules.with_causes(*plan)).changes(modules)
+        changes = with_earlier_runs(modules, changes._replace(
+            modules=[replace(others.get(module.name, module), causes=module.causes) for module in changes.modules]))
+        return as_saved(changes, self._entry, modules, own, is_later_part=bool(others))
+
+    def _earlier_changes(self) -> HostChanges:
+        has_written = not context.CLIARGS.get("check") and self._host in written_modules(all_entries())
+        if not (self._is_check and self._request.joins_review) or has_written:
+            return HostChanges(self._host)
+        records = (read_record(use.name, self._host) for use in ReviewStore.read().parts)
+        return joined_record(self._host, list(filter(None, records)))
+
+    def _fail(self, error: str, is_refused: bool = False) -> None:
+        """Note why the host has failed. The summary names it, also if the play ignores or rescues the failure."""
+        record = self.record
+        record.error, record.is_refused = error, is_refused
+        if self._is_stopping() or (self._is_check and self._entry.has_rules):
+            self._join(HostChanges(self._host, error=error, has_wrong_cluster=record.has_wrong_cluster))
+        else:
+            record.results = {}
+            record.save()
+        self._enter_look()
+
+    def _is_stopping(self) -> bool:
+        """Return whether the failure of this host keeps the others from being written."""
+        return bool(self._use["needs_all_hosts"] or self.record.has_wrong_cluster)
+
+    def _join(self, changes: HostChanges) -> None:
+        record = self.record
+        record.results, record.outlook, record.is_joined = {}, None, True
+        with ReviewStore.locked() as store:
+            use = store.use(record.review) or self._new_use(store)
+            for name, value in self._use.items():
+                setattr(use, name, getattr(use, name) or value)
+            record.save()
+            add_record(use, changes)
+            marker_of(record.review).touch()
+
+    def _new_use(self, store: ReviewStore) -> ReviewedUse:
+        request, variables = self._request, self._variables
+        is_part = self._is_check and request.joins_review
+        store.uses.append(ReviewedUse(
+            self.record.review, request.kind, self._hosts("ansible_play_hosts_all"), self._later_hosts(), is_part,
+            count_beyond_limit(variables, self._task), is_check=self._is_check, own_name=request.plan_name,
+            selection=describe_selection(variables.get("ansible_inventory_sources") or (),
+                                         _pattern_of(self._task.get_play().hosts), variables.get("ansible_limit")),
+            serial_batches=serial_batches() if is_part else []))
+        return store.uses[-1]
+
+    def _warn_about_partial_review(self, modules: NodeModules) -> None:
+        """Warn that a real run judges losses without all hosts, unless an earlier play has judged them."""
+        strategy = free_strategy(self._task.get_play())
+        has_serial = len(self._hosts("ansible_play_batch")) < len(self._hosts("ansible_play_hosts"))
+        can_refuse = modules.settings.has_gate or self._entry.is_pinned
+        if self._is_check or not (can_refuse and (strategy or has_serial)):
+            return
+        if self._host not in ReviewStore.read().passed(self._request.kind):
+            Display().warning(
+                f"With {f'the strategy {strategy}' if strategy else 'serial'}, this run cannot judge the losses of all "
+                "hosts before its first write. It can stop after some hosts have changed, and refuse a floating IP "
+                "that only moves. Check all hosts in a first play, which imports the role "
+                f"metal.nodenet.{self._request.role} with tasks_from: review")
+
+    def _enter_look(self) -> None:
+        """Enter what the host has to do, or why it cannot. Nothing that a mere check finds is part of a result."""
+        record = self.record
+        if record.command:
+            has_answered = record.seconds > 0 and bool(record.settings and record.settings.modules)
+            enter(Looked(record.work, record.error, record.is_refused,
+                         bool(record.other_guard) if has_answered else None), self._host)
+
+    def _later_hosts(self) -> list[str]:
+        if not self._request.joins_review:
+            return []
+        return later_hosts(sum(name.startswith(self._play) for name in self.record.reviews))
+
+    def _hosts(self, variable: str) -> list[str]:
+        return list(map(str, self._variables.get(variable)))
+
+
+def _pattern_of(hosts: Any) -> str:
+    return ",".join(map(str, hosts)) if isinstance(hosts, list) else str(hosts)
+
+
+def _for_outlook(module: ModuleResult) -> dict[str, Any]:
+    """Return the fields of an earlier role's result that decide what the node compares."""
+    return {"plan_sha256": module.plan_sha256, "traffic": module.traffic, "option_changes": module.option_changes,
+            "followed": module.is_followed, "findings": []}
