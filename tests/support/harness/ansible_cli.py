@@ -119,7 +119,7 @@ def _preload_collection() -> None:
     from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node import agent_archive
 
     for package in ("module_utils", "modules", "plugin_utils.common", "plugin_utils.change", "plugin_utils.preview"):
-        preloading.import_package(package, without=("role/summary.py", "role/host_tasks.py", "role/module_task.py"))
+        preloading.import_package(package, without=("role/summary.py", "role/looking.py", "role/judging.py"))
     assert not [name for name in sys.modules if name.endswith(".role.summary")], "it keeps the state of its run"
     _load_plugins()
     _parse_roles()
