@@ -181,7 +181,8 @@ def test_get_back_a_node_that_is_locked_out(site):
     site.add_calico()
     site.set("host_vars/node1/test.yml", calico_nat_floating_ip_mappings=[
         {"external": node_address(1), "internal": "10.244.1.10"}])
-    site.type(REVIEW.replace("--check", "-e 'nodenet_accept=*' -e node_probe_expectations=false"))
+    unprotected = "-e 'nodenet_accept=*' -e node_probe_expectations=false -e nodenet_commit_confirm=false"
+    site.type(REVIEW.replace("--check", unprotected))
     site.boot(1)
     site.type(log_in).failed("Connection refused")
 
