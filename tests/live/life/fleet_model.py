@@ -26,6 +26,12 @@ def _differing(old, new):
     return modules if old.action or not new.action else modules | {"floating_ip"}
 
 
+def _like_options(objects):
+    """Return the fields of the Services whose edits look like the effect of an option."""
+    return [service[key] for service in objects.services.values()
+            for key in ("local", "internal_local", "affinity", "external_ips")]
+
+
 class Effect(NamedTuple):
     """The modules of a node whose options or rules a write changes, and those of them whose rules it changes."""
 
@@ -39,13 +45,16 @@ class Undo(NamedTuple):
     run: int
     rules: Rules
     stored: Rules
-    #: Those whose settings the run has changed, those of them whose rules it has written, and those of a later role.
+    #: Those whose settings the run has changed, those of them whose rules it has written, and those of a later
+    #: run without a guard.
     modules: set
     written: set
     later: set
     has_followed_objects: bool
     #: Whether the run has stored the first options for the follower while kube-proxy ran.
     is_handover: bool
+    #: Whether it has stored the first options after kube-proxy had ended, and after such an edit since then.
+    has_edit_in_gap: bool
 
 
 @dataclass
@@ -184,8 +193,10 @@ class FleetModel:
             if node.undo:
                 node.displaced.add(node.undo.run)
             is_handover = node.has_kube_proxy and node.shares_objects and not node.stored.objects
+            is_in_gap = not node.has_kube_proxy and not node.stored.objects and node.rules.objects is not None
+            has_edit_in_gap = is_in_gap and _like_options(node.rules.objects) != _like_options(rules.objects)
             node.undo = Undo(self.runs, node.rules, node.stored, effect.changed | _differing(node.stored, rules),
-                             effect.written, set(), node.has_followed_objects, is_handover)
+                             effect.written, set(), node.has_followed_objects, is_handover, has_edit_in_gap)
         elif node.undo:
             node.undo.later.update(effect.changed)
         if "kube_nat_chains" in _differing(node.rules, rules) | _differing(node.stored, rules):
@@ -222,7 +233,7 @@ class FleetModel:
         return [node for node in nodes if node.undo and node.undo.run == newest]
 
     def roll_back(self, node, is_named):
-        """docs/rollback.md, "Select the run": only with the id of the run, it also undoes later changes of a role."""
+        """docs/rollback.md, "Select the run": only with the id of the run, it also undoes later unguarded changes."""
         undo, node.undo = node.undo, None
         modules = undo.modules if is_named else undo.modules - undo.later
         fields = _fields(modules)

@@ -107,7 +107,9 @@ class Life:
         for host in (*proxied, *kept):
             model.nodes[host].keeps_kube_proxy = host in kept
             self._events.start_kube_proxy(host)
-        self._windows.write(way, limit=model.nodes.keys() - set(proxied), accept="no_gate", again=False)
+        # In release 0.13, the role has a guard only with node_probe_expectations.
+        self._windows.write(way, limit=model.nodes.keys() - set(proxied), accept="no_gate", again=False,
+                            unguarded=upgrade and way == "role")
         demand(self._windows.outcome == "written", 2, "the first write has failed")
         if followed:
             world.run("metal.nodenet.follow", f"--limit={','.join(followed)}").ok()

@@ -36,13 +36,17 @@ class Procedures:
         world, node = self._world, self._world.model.nodes[host]
         self._windows.write("role", limit=[host], accept="no_gate", again=False)
         self._events.flush(host)
+        earlier_guard = world.machines[host].last_guard()
         with ExitStack() as listeners:
             for name, service in world.model.settings.services.items():
                 listeners.enter_context(world.machines[host].network.listen("", node_port(name, service["node_port"])))
             run = world.run("site.yml", f"--limit={host}")
         demand(not run.code, 2, "the gate refuses to restore the rules of the last run")
         effect = world.model.effect(host, node.stored, writes_services=bool(node.stored.objects))
-        world.model.write(host, node.stored, effect, has_guard=False)
+        guard = world.machines[host].last_guard()
+        demand(guard != earlier_guard and guard["outcome"] == "confirmed", 3, "the repair has had no guard")
+        world.model.arm({host: guard["run_id"]})
+        world.model.write(host, node.stored, effect, has_guard=True)
 
     def release_in_outage(self, host):
         """Run the role of a new release while no follower reaches the API. It restarts at least that of ``host``."""

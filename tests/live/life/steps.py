@@ -102,7 +102,7 @@ def _weights(model, windows, last):
     elif last.name == "review":
         weights.update(write=70, edit=24, review=0, other_controller=14)
     elif last.name == "write":
-        weights.update(rollback=30 if last.arguments["way"] != "role" or windows.outcome != "written" else 6)
+        weights.update(rollback=6 if last.arguments.get("unguarded") and windows.outcome == "written" else 30)
     return weights
 
 
@@ -139,7 +139,10 @@ def _run(chance, model, windows, name):
     if is_reviewed:
         arguments.update(pin=chance.choice([False, True, "play"]),
                          accept=chance.choice(["", "names", "all", *["printed"] * 4]))
-    if arguments["way"] != "role" and chance.random() < 0.4:
+    if arguments["way"] == "role":
+        # A plan pins the guard, and a strict write demands one.
+        arguments["unguarded"] = not arguments.get("pin") and chance.random() < 0.5
+    elif chance.random() < 0.4:
         # The other faults need a victim that is alone in its batch.
         faults = FAULTS if arguments["way"] == "apply" else FAULTS[:1]
         arguments.update(fault=chance.choice(faults), victim=chance.choice(arguments.get("limit", model.members)))

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.fleet_model import PROXY
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
-from live.life.world import demand, some
+from live.life.world import NO_OPTIONS, demand, some
 from support.harness.waiting import wait_until
 from support.networks.window_network import FAR
 
@@ -168,11 +168,12 @@ class Windows:
         self.last_review = review
 
     def write(self, way, limit=(), export="new", pin=False, accept="", serial=False, fault="", victim="", again=True,
-              two_plays=False, pod_goes=False):
+              two_plays=False, pod_goes=False, unguarded=False):
         """``way``: ``apply``, ``role``, or ``guarded`` for one play of the role with ``node_probe_expectations``.
 
         ``accept``: ``printed`` or ``names`` for what the last review has shown, ``all``, or ``no_gate``.
         ``pin``: true, or ``play``. ``pod_goes``: the new pods of floating IPs that move are gone during the run.
+        ``unguarded``: with ``nodenet_commit_confirm: false``.
         """
         world, model, review = self._world, self._model, self.last_review
         hosts, options, change = self._change(way, limit, export, two_plays)
@@ -182,6 +183,8 @@ class Windows:
         gone = {address: move for address, move in change.moves.items() if pod_goes and not fault}
         serial = serial or fault in FAULTS[1:]
         command = [*_playbook(way, serial, two_plays, pin), *options, *_gate_options(review, pin, accept)]
+        if unguarded:
+            command += ["-e", "nodenet_commit_confirm=false"]
         # With the same path in the inventory, apply is pinned, too.
         by_host = {host: {"nodenet_plan": PLAN} for host in hosts if pin == "play"}
         lacking = [host for host in change.old if model.lacks_input(host)]
@@ -194,23 +197,23 @@ class Windows:
         effects = self._watch_effects(change)
 
         with world.without_pods({pod for _old, _new, pod in gone.values()}):
-            run, guarded = self._run(command, change, fault, victim, by_host)
-        has_fault = bool(fault) and victim in guarded
+            run, probed = self._run(command, change, fault, victim, by_host)
+        has_fault = bool(fault) and victim in probed
         self.outcome = "written" if not run.code else "failed" if has_fault or has_obstacle else "refused"
-        rolled_back = [victim] if has_fault else []
-        if way == "apply" and has_fault and fault == "probe_fails":
-            # docs/runbook.md, "Batches": the other hosts of the victim's batch are rolled back, too.
-            _guarded, rolled_back = self._ended_guards(earlier_guards)
-            demand(victim in rolled_back, 3, f"{victim} is not rolled back after {fault}")
-        if way == "guarded":
+        if has_fault and fault != "probe_fails":
+            guarded, rolled_back = probed, [victim]
+        else:
             guarded, rolled_back = self._ended_guards(earlier_guards)
-            demand(victim in rolled_back or not has_fault, 3, f"{victim} is not rolled back after {fault}")
-            demand(self.outcome == "failed" or not rolled_back, 2, f"{rolled_back} are rolled back without a fault")
-            unguarded = [host for host in change.old if host not in guarded and change.alters_connections(host)]
-            demand(run.code or not unguarded, 3, f"the run succeeds without a guard on {unguarded}")
+        demand(victim in rolled_back or not has_fault, 3, f"{victim} is not rolled back after {fault}")
+        demand(self.outcome == "failed" or not rolled_back, 2, f"{rolled_back} are rolled back without a fault")
+        if unguarded:
+            demand(not guarded, 3, f"the guard is switched off, but {guarded} had one")
+        elif not run.code:
+            exposed = [host for host in change.old if host not in guarded and change.alters_connections(host)]
+            demand(not exposed, 3, f"the run succeeds without a guard on {exposed}")
         written = self._note_write(way, run, hosts, guarded, rolled_back, effects())
         for host in rolled_back:
-            if not model.nodes[host].stored.objects and self._has_options(host):
+            if not model.nodes[host].stored.objects and world.has_options(host):
                 model.nodes[host].keep_handover(change.old[host], change.new[host])
         demand(run.code or not has_fault, 3, f"the run succeeds after {fault}")
         demand(not set(written) & set(lacking), 4 if model.null else 1, f"{lacking} got a null or an incomplete export")
@@ -253,18 +256,18 @@ class Windows:
                     for host, rules in change.new.items()}
         return effects
 
-    def _check_offer(self, way, run, guarded):
+    def _check_offer(self, run, guarded):
         """Check the undo in the result of a write. ``guarded``: the hosts that it has changed under a guard."""
         if not run.code and set(self._model.proxied) & run.count("ok").keys():
             self._world.counts["write passed beside kube-proxy"] += 1
-        if way != "role" and not run.code and not self._controller.commit:
+        if not run.code and not self._controller.commit:
             offers = "metal.nodenet.rollback" in " ".join(self._controller.report("result.json")["advice"])
             demand(offers == bool(guarded), 10, f"the run has changed {guarded}, and offers an undo: {offers}")
 
     def _run(self, command, change, fault, victim, by_host):
-        """Run a write with its fault. Return the run, and the hosts on which it has written under a guard."""
+        """Run a write with its fault. Return the run, and the hosts on which it has come to the probe."""
         def probe(host):
-            guarded.append(host)
+            probed.append(host)
             has_short_guard = host in short_guard
             if self._model.nodes[host].is_followed and not has_short_guard:
                 self._world.check_under_guard(host, change.new[host])
@@ -277,18 +280,18 @@ class Windows:
                            "the guard has expired", longest_pause=3)
             return int(fault == "probe_fails")
 
-        guarded, short_guard = [], {}
+        probed, short_guard = [], {}
         if fault in ("guard_expires", "controller_dies"):
             short_guard[victim] = {"nodenet_commit_confirm_timeout": _SHORT_GUARD, "nodenet_node_timeout": 240}
         expired = {host: self._world.machines[host].expired_run() for host in short_guard}
         by_host = {host: {**by_host.get(host, {}), **short_guard.get(host, {})} for host in self._model.members}
         run = self._world.run(*command, by_host=by_host, probe=probe)
         # On a busy machine, the short guard can expire before the probe starts.
-        guarded += [host for host in short_guard
-                    if host not in guarded and self._world.machines[host].expired_run() not in (None, expired[host])]
-        if fault.endswith("reboots") and victim in guarded:
+        probed += [host for host in short_guard
+                   if host not in probed and self._world.machines[host].expired_run() not in (None, expired[host])]
+        if fault.endswith("reboots") and victim in probed:
             self._events.reboot(victim)
-        return run, guarded
+        return run, probed
 
     def _ended_guards(self, earlier: dict[str, dict[str, Any]]) -> tuple[list[str], list[str]]:
         """Return the hosts that have had a guard since ``earlier``, and those of them that were rolled back.
@@ -303,10 +306,10 @@ class Windows:
         return list(ended), [host for host, outcome in ended.items() if outcome != "confirmed"]
 
     def _note_write(self, way, run, hosts, guarded, rolled_back, effects):
-        """Tell the model what a run has done by its exit code, its probes and its recap. Return the changed hosts."""
+        """Tell the model what a run has done by its exit code, its guards and its recap. Return the changed hosts."""
         model, desired = self._model, self._model.desired(hosts)
         with_undo = [host for host in guarded if host in rolled_back or effects[host].changed]
-        self._check_offer(way, run, with_undo)
+        self._check_offer(run, with_undo)
         if with_undo:
             model.arm({host: self._world.machines[host].last_guard()["run_id"] for host in with_undo})
         elif way == "apply":
@@ -314,14 +317,12 @@ class Windows:
         else:
             failed = re.findall(r"(\w+) +: ok=.* (?:unreachable|failed)=[1-9]", run.stdout)
             model.end_without_guard("role", re.findall(r"(\w+) +: ok=", run.stdout), failed)
-        changed = [host for host in guarded if host not in rolled_back]
+        changed = [host for host in desired if (host in guarded or run.changed(host)) and host not in rolled_back]
         for node in map(model.nodes.get, rolled_back):
             if node.shares_objects and not node.stored.objects:
                 node.other_objects = node.rules.objects and model.objects
-        if way == "role":
-            changed = [host for host in desired if run.changed(host)]
         for host in changed:
-            model.write(host, desired[host], effects[host], has_guard=way != "role")
+            model.write(host, desired[host], effects[host], has_guard=host in guarded)
         if run.code:
             return changed
         for host, rules in desired.items():
@@ -377,7 +378,7 @@ class Windows:
         model = self._model
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
-        # docs/rollback.md, "Select the run": a rollback stops rather than undo the later changes of a role.
+        # docs/rollback.md, "Select the run": a rollback stops rather than undo later changes without a guard.
         demand(not (run.code and nodes) or any(node.undo.later & node.undo.modules for node in nodes), 3,
                "the rollback has failed")
         for host, node in model.nodes.items():
@@ -394,14 +395,10 @@ class Windows:
             self._world.counts["node rolled back beside kube-proxy"] += 1
         if not node.follower or node.stored.objects or not stored.objects:
             return
-        if not node.has_kube_proxy and undo.rules.objects and (undo.is_handover or self._has_options(host)):
+        if not node.has_kube_proxy and undo.rules.objects and (undo.is_handover or self._world.has_options(host)):
             node.keep_handover(undo.rules, stored)
         else:
-            demand("nodenet-follow has no options" in run.flat, 8, f"the rollback does not warn about {host}")
-
-    def _has_options(self, host):
-        """Return whether a follower has options. After an unprepared handover, the manual allows both answers."""
-        return self._model.nodes[host].follower and "kube_nat_chains" in self._world.machines[host].status()["applied"]
+            demand(NO_OPTIONS in run.flat, 8, f"the rollback does not warn about {host}")
 
 
 def _writes_services(node, new):

@@ -35,6 +35,7 @@ PROMISES = {
     8: "after each run, a follower still follows, unless a rollback has warned that it does not",
     9: "no run changes the rules of a running kube-proxy",
     10: "a result offers an undo only if there is something to undo, and each printed command works as typed"}
+NO_OPTIONS = "nodenet-follow has no options"
 #: A follower pauses for up to 30 seconds after a failure.
 _SECONDS = 60
 _HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
@@ -102,6 +103,8 @@ class World:
         self.is_rolling = False
         #: The highest number of a pod that each connection through a followed node has reached.
         self._newest_pod = {}
+        #: The hosts whose return to an earlier pod is judged at the end of the running command, with the evidence.
+        self._returns = {}
         #: The kinds of faults that an audit of this life has reported.
         self._audited = set()
         #: The same as ``_newest_pod``, for the nodes with kube-proxy.
@@ -145,10 +148,12 @@ class World:
         next_move = 0
         self.controller.write_inventory(self.model, self.machines, playbook, **by_host or {})
         pod, proxied = self.model.pod, {host: self.machines[host].service_rules() for host in self.model.proxied}
+        self._returns = {host: "" for host, node in self.model.nodes.items() if node.undo and node.undo.has_edit_in_gap}
         run = self.controller.run(typed or ["ansible-playbook", "-i", "inventory.yml", playbook, *options],
                                   meanwhile=meanwhile, **callbacks)
         # At once, because kube-proxy repairs a Service when its pod moves.
         self._watch_proxies()
+        self._judge_returns(run)
         for host in proxied.keys() & self.model.proxied if pod == self.model.pod else ():
             changed = set(proxied[host]) ^ set(self.machines[host].service_rules())
             demand(not changed, 9, f"{len(changed)} rules of {host} differ, such as {min(changed, default='')}")
@@ -156,6 +161,16 @@ class World:
             if text not in (printed.text for printed in self.printed):
                 self.printed.append(Printed(text, playbook, options))
         return run
+
+    def _judge_returns(self, run):
+        """docs/follow.md, "Roll back a handover": if the options are unknown, old endpoints return with a warning."""
+        returns, self._returns = self._returns, {}
+        for host, evidence in returns.items():
+            demand(not evidence or (NO_OPTIONS in run.flat and not self.has_options(host)), 5, evidence)
+
+    def has_options(self, host):
+        """Return whether a follower has options. After an unprepared handover, the manual allows both answers."""
+        return self.model.nodes[host].follower and "kube_nat_chains" in self.machines[host].status()["applied"]
 
     def _pods_reached(self, hosts):
         attempts = [attempt for attempt in ATTEMPTS if attempt.service == "rolling" and attempt.host in hosts]
@@ -176,7 +191,10 @@ class World:
         self._newest_pod = {attempt: pod for attempt, pod in self._newest_pod.items() if attempt.host in followed}
         for attempt, pod in self._pods_reached(followed).items():
             newest = self._newest_pod.get(attempt, 0)
-            demand(pod >= newest, 5, f"{attempt.host} has gone back from pod {newest} to pod {pod}")
+            if pod < newest:
+                evidence = f"{attempt.host} has gone back from pod {newest} to pod {pod}"
+                demand(attempt.host in self._returns, 5, evidence)
+                self._returns[attempt.host] = evidence
             self._newest_pod[attempt] = pod
 
     def check_under_guard(self, host, rules):
